@@ -36,7 +36,7 @@ func (col *Collector) CompareAppHashes(ctx context.Context, census *Census) {
 			continue
 		}
 		nodes[v.Ordinal] = *v.Node
-		if !roster.IsAuxiliary(v.Ordinal) { // a redundant node shares its validator's power, which must count only once
+		if !roster.IsAuxiliary(v.Ordinal) { // several nodes can sign for one validator, whose power must count only once
 			power[v.Ordinal] = v.Power()
 		}
 		if v.Node.Height > 0 && (census.IsHalted() || census.Height-v.Node.Height > maxLagBlocks) {
@@ -89,7 +89,8 @@ func (col *Collector) referenceNodes(nodes map[int]chain.Node, witnesses []Witne
 }
 
 // findDivergences describes, by ordinal, the inspected nodes with a wrong app hash. The right hash is the one in the
-// next block's header. If that block does not exist, it is the hash with the most voting power.
+// next block's header. If no reference node has that block, the right hash is the one that the inspected nodes with the
+// most voting power have computed.
 func (col *Collector) findDivergences(
 	ctx context.Context, references []referenceNode, inspected map[int]chain.NodeInspection, power map[int]int64,
 ) map[int]string {

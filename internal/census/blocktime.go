@@ -14,8 +14,8 @@ import (
 // minEstimatedWait is the shortest wait for which an estimate is printed.
 const minEstimatedWait = 15 * time.Second
 
-// WaitEstimateSuffix returns a suffix for a progress message that estimates how long the blocks will take, such as ";
-// 7 blocks, about 7 min". It is empty for a short wait.
+// WaitEstimateSuffix returns the end of a progress message, which estimates how long the blocks will take. For example:
+// "; 7 blocks, about 7 min". It is empty for a short wait.
 func (c *Census) WaitEstimateSuffix(blocks int) string {
 	duration := time.Duration(blocks) * c.BlockInterval
 	if duration < minEstimatedWait {

@@ -17,7 +17,8 @@ import (
 // and the result is false.
 func isCandidate(vnet *v1alpha1.ValidatorNetwork, ordinal int) bool {
 	wasStaked := func(e v1alpha1.RosterEntry) bool {
-		// A plain restart would not imply a stake.
+		// Transition is the entry's unfinished operation. A change of the consensus key implies a stake, whereas
+		// another operation, such as a restart, does not.
 		changesKey := e.Transition != nil && transition.TraitsOf(e.Transition).ChangesKey
 		return e.JoinedHeight > 0 || changesKey || chain.Status(e.State).IsStaked()
 	}

@@ -39,7 +39,8 @@ const (
 	nodeTimeout = 6 * time.Second
 	// maxConcurrentRequests is the maximum number of concurrent requests.
 	maxConcurrentRequests = 16
-	// maxLagBlocks is how many blocks a node may be behind the head and count as synced.
+	// maxLagBlocks is the greatest number of blocks by which a node can be behind the highest block and still count as
+	// synced.
 	maxLagBlocks = 2
 	// maxQueriedSigners limits how many nodes of signing validators are queried for their status. Their signatures
 	// already show that they work, and a few of them are enough as sources of consensus data.
@@ -70,8 +71,8 @@ type Validator struct {
 	IsExcludedFromSet bool
 	// SharesSigner is true if other nodes sign for the same validator.
 	SharesSigner bool
-	// KeySupplied is true if the validator's move to another cluster has stalled because the private key was missing
-	// there, and a user has since put that key into the Secret.
+	// KeySupplied concerns a validator whose move to another cluster has stalled, because its private key was missing
+	// in that cluster. It is true once a user has put the key into the Secret there.
 	KeySupplied bool
 	// KeyMismatch is empty if the validator's Secret holds the right key; see v1alpha1.RosterEntry.KeyMismatch. It is
 	// copied from the roster, and RefreshKeyMismatches updates it.
@@ -132,8 +133,8 @@ type Census struct {
 	// IgnoredHaltHeights explains, by ordinal, each node that does not report the halt height that its pod sets. It
 	// is nil until ReadIgnoredHaltHeights sets it.
 	IgnoredHaltHeights map[int]string
-	// Slashing has the downtime limits of x/slashing. Only Allowed and Window are set, and only if a validator keeps
-	// missing commits.
+	// Slashing has the downtime limits of x/slashing. Only its fields Allowed and Window are set, and only if a
+	// validator keeps missing commits.
 	Slashing chain.Downtime
 
 	zones  domains.Zones  // nil until ReadZones
@@ -157,8 +158,8 @@ func (c *Census) CurrentValidatorCount() (count int) {
 	}
 	for _, validator := range c.Validators {
 		layout := c.NodeStates.Layout
-		// A validator whose key has moved has no stake to withdraw, so it counts until a scale-down removes its
-		// pod.
+		// A validator whose key has moved to another network has no stake here. It still counts until a scale-down
+		// removes its pod.
 		movedButStillHosted := validator.HasMovedKey() &&
 			(c.NodeStates.ByOrdinal[validator.Ordinal].ExpectsPod || !layout.HasMembers() || layout.Members().Has(validator.Ordinal))
 		counts := validator.SetEntry != nil || validator.IsStaked() || movedButStillHosted
@@ -271,25 +272,26 @@ type Options struct {
 	UseNextBlockSet bool
 }
 
-// TakeCensus takes a census. In a large network, it skips the status query for most validators in the consensus set,
-// but it queries all other nodes.
+// TakeCensus takes a census. In a large network, it queries the status of only maxQueriedSigners of the signing
+// validators; Validator.Node is nil for the other signing validators. It queries all remaining nodes.
 func (col *Collector) TakeCensus(ctx context.Context, options Options) (*Census, error) {
 	nodeStates, err := col.Workload.List(ctx)
 	if err != nil {
 		return nil, err
 	}
 	included := map[int]bool{}
-	for ordinal, unit := range nodeStates.ByOrdinal {
-		// A validator whose workload requests no pod, and that has none, is only a candidate. It may have no keys
-		// yet.
+	for ordinal, state := range nodeStates.ByOrdinal {
+		// Include each validator that shares a StatefulSet with other validators, if it has a pod or should have one. A
+		// validator without a pod has not been added yet, and might have no keys.
 		if !roster.IsAuxiliary(ordinal) &&
-			nodeStates.SharesSetWithValidators(ordinal) && (unit.ExpectsPod || unit.Pod != nil) {
+			nodeStates.SharesSetWithValidators(ordinal) && (state.ExpectsPod || state.Pod != nil) {
 			included[ordinal] = true
 		}
 	}
 	for _, ordinal := range options.DesiredValidators {
-		if unit := nodeStates.ByOrdinal[ordinal]; unit.ClusterErr == nil || !unit.ExpectsPod {
-			// In an unreadable cluster, only the roster identifies a validator.
+		// Skip a validator that should run in an unreadable cluster, because its keys cannot be read. If the roster
+		// records its identity, the next loop includes it.
+		if state := nodeStates.ByOrdinal[ordinal]; state.ClusterErr == nil || !state.ExpectsPod {
 			included[ordinal] = true
 		}
 	}
@@ -364,6 +366,8 @@ func (col *Collector) observe(ctx context.Context, census *Census, options Optio
 	if err := col.checkChainHistory(ctx, census); err != nil {
 		return err
 	}
+	// Query the nodes that were left out, unless the commits already show their health. The commits show nothing about
+	// a validator outside the consensus set, or about one of several nodes that share a signer.
 	remaining = slices.DeleteFunc(remaining, func(ordinal int) bool {
 		validator := census.Get(ordinal)
 		return validator.SetEntry != nil && !validator.SharesSigner || validator.Node != nil
@@ -378,9 +382,9 @@ func (col *Collector) observe(ctx context.Context, census *Census, options Optio
 	return err
 }
 
-// nodesToQuery returns the nodes that have a pod. In a network that spans several clusters, it skips a changing node
-// whose pod is terminating, and records an error for that node. The API server's pod proxy would hang for seconds
-// once the pod's address is gone.
+// nodesToQuery returns the nodes that have a pod. In a network that spans several clusters, it skips a node in
+// changingNodes whose pod is terminating, and records an error for that node. The API server's pod proxy would hang for
+// seconds once the pod's address is gone.
 func (c *Census) nodesToQuery(changingNodes []int) (all []int) {
 	for _, v := range c.AllNodes() {
 		switch {
@@ -411,7 +415,7 @@ func (col *Collector) readStakingRecords(ctx context.Context, census *Census) er
 	for i := range census.Validators {
 		if validator := &census.Validators[i]; !validator.HasMovedKey() {
 			validator.StakingRecord = records[validator.Ordinal]
-			if validator.Identity.Operator == "" { // the operator was unknown, and the adapter has found it by the consensus key
+			if validator.Identity.Operator == "" { // the adapter finds an unknown operator account by the consensus key
 				validator.Identity.Operator = validator.StakingRecord.Operator
 			}
 			validator.dropUnrelatedStakingRecord(col.Network)
@@ -428,6 +432,7 @@ func (col *Collector) readStakingRecords(ctx context.Context, census *Census) er
 // network.
 func (c *Census) adoptRotatedKey(validator *Validator) {
 	i := slices.IndexFunc(c.UnmanagedValidators, func(setEntry chain.SetMember) bool { return setEntry.Address == validator.StakingRecord.Address })
+	// Foreign means that the chain has another consensus key for the validator than Identity has.
 	if !validator.StakingRecord.Foreign || i < 0 {
 		return
 	}

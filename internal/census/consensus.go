@@ -18,7 +18,8 @@ import (
 // spec.chain.witnesses.
 
 // splitForQuery selects the nodes to query first: all nodes that status.roster does not record as signing, and up to
-// maxQueriedSigners of the signing nodes. It returns the other nodes as rest.
+// maxQueriedSigners of the signing nodes. It returns the other nodes as rest. The roster is the list of validators in
+// the ValidatorNetwork's status.
 func (col *Collector) splitForQuery(ordinals []int) (first, rest []int) {
 	isSigning := map[int]bool{}
 	for _, entry := range col.Network.Status.Roster {
@@ -101,8 +102,9 @@ func (c *Census) ComputeTotals() {
 // sourcesFor returns the nodes from which consensus data is read, the best first. The nodes that the caller is
 // changing are used only if no other node of the network is synced, and come after the witnesses.
 func (col *Collector) sourcesFor(ctx context.Context, census *Census, changingNodes []int) []Source {
-	// A node without peers does not count as synced, unless its validator has a quorum by itself. Recognizing that
-	// case needs the validator set, so read the set from such a node first.
+	// A node without peers does not count as synced, unless its validator has more than two thirds of the voting power.
+	// Only the validator set shows that, and the census has no set yet. So if no node counts as synced, read the set
+	// from a node that produces blocks alone.
 	if len(census.SyncedNodes()) == 0 {
 		for _, v := range census.AllNodes() {
 			if set, ok := col.ProducesBlocksAlone(ctx, v.Ordinal, v.Node); ok {
@@ -120,8 +122,8 @@ func (col *Collector) sourcesFor(ctx context.Context, census *Census, changingNo
 }
 
 // readSetAndCommits reads the validator set and the latest commits from the first source that has them all, and
-// confirms them with other sources. If no source has CommitWindow commits, it uses the source with the most. That
-// happens after a state sync, and on a young chain.
+// confirms them with other sources. After a state sync or on a young chain, no source might have CommitWindow commits.
+// The source with the most commits is then used.
 func (col *Collector) readSetAndCommits(ctx context.Context, census *Census, sources []Source, useNextBlockSet bool) (err error) {
 	var best Source
 	for _, source := range sources {
@@ -158,6 +160,8 @@ func (col *Collector) readSetAndCommits(ctx context.Context, census *Census, sou
 	if best.Endpoint == "" {
 		return err
 	}
+	// WitnessNumber is 0 for a node of this network. confirmVotes compares two such nodes, and crossCheck consults the
+	// witnesses.
 	second := slices.IndexFunc(sources, func(source Source) bool { return source != best && source.WitnessNumber == 0 })
 	if second >= 0 && best.WitnessNumber == 0 && len(census.Commits) > 0 {
 		if err := col.confirmVotes(ctx, census, sources[second]); err != nil {
@@ -183,8 +187,8 @@ func (col *Collector) IsChainIdle(ctx context.Context, census *Census) bool {
 	return err == nil && p == chain.PhaseIdle
 }
 
-// MaxRecordedHeightLead is how many blocks the height in the ValidatorNetwork's status may be ahead of the nodes
-// before a chain reset is suspected.
+// MaxRecordedHeightLead is the greatest number of blocks by which the height in the ValidatorNetwork's status can
+// exceed the nodes' height. A greater difference suggests a chain reset.
 const MaxRecordedHeightLead = 10
 
 // checkChainHeight returns an error if the chain is far below the height in the ValidatorNetwork's status. The
@@ -201,7 +205,7 @@ func (col *Collector) checkChainHeight(census *Census) error {
 			return nil // the chain may be far ahead of a node that is catching up
 		}
 	}
-	enoughRespond := height > 0 && mostNodesRespond(census) // every witness must respond too
+	enoughRespond := height > 0 && mostNodesRespond(census) // the loop below also requires a response from every witness
 	for _, witness := range census.Witnesses {
 		enoughRespond = enoughRespond && witness.Node != nil
 		if witness.Node != nil {
@@ -213,7 +217,8 @@ func (col *Collector) checkChainHeight(census *Census) error {
 		return nil
 	}
 	if !enoughRespond { // the recorded height may have come from a node that is unreachable now
-		return fault.New(fault.Transient, "the nodes that respond are behind the chain: the best is at height %d, but the ValidatorNetwork's status records height %d",
+		return fault.New(fault.Transient,
+			"the nodes that respond are behind the chain: the best is at height %d, but the ValidatorNetwork's status records height %d",
 			height, recordedHeight).
 			WithAdvice("check the validators' nodes and spec.chain.witnesses: %s", remedy.Doctor())
 	}

@@ -24,24 +24,24 @@ import (
 // Cause is the likely cause of a halt.
 type Cause string
 
-// The causes of a halt.
+// The causes of a halt. Diagnosis.setCause has the message and the advice for most of them.
 const (
-	CauseMissedUpgrade   Cause = "MissedUpgrade"
-	CauseHaltHeight      Cause = "HaltHeight"
-	CauseAppHash         Cause = "AppHashMismatch"
+	CauseMissedUpgrade   Cause = "MissedUpgrade"   // the nodes lack the binary for an upgrade
+	CauseHaltHeight      Cause = "HaltHeight"      // the nodes have reached their configured halt height or halt time
+	CauseAppHash         Cause = "AppHashMismatch" // nodes have computed different app hashes
 	CausePreviousHistory Cause = "PreviousHistory" // a node runs on data from before a chain reset
-	CauseBinaryFails     Cause = "BinaryFails"
-	CauseProbeFailed     Cause = "ProbeFailed"
-	CauseOOMKilled       Cause = "OOMKilled"
-	CauseDiskFull        Cause = "DiskFull"
-	CauseTooLittlePower  Cause = "TooLittlePower"
-	CauseNoPeers         Cause = "NoPeers"
-	CausePeersFailed     Cause = "PeersFailed" // the validators work, but their sentries or other peers do not
-	CauseStuckRound      Cause = "StuckRound"
-	CauseDoubleSignCheck Cause = "DoubleSignCheck"
-	CauseKeyMismatch     Cause = "KeyMismatch"
-	CauseStarting        Cause = "Starting" // the nodes run, but do not serve RPC yet
-	CauseUnknown         Cause = "Unknown"
+	CauseBinaryFails     Cause = "BinaryFails"     // the chain binary exits, or cannot execute a block
+	CauseProbeFailed     Cause = "ProbeFailed"     // a failing probe restarts the container
+	CauseOOMKilled       Cause = "OOMKilled"       // the container runs out of memory
+	CauseDiskFull        Cause = "DiskFull"        // a node's disk is full
+	CauseTooLittlePower  Cause = "TooLittlePower"  // too little voting power is online for a quorum
+	CauseNoPeers         Cause = "NoPeers"         // validators have no connected peer
+	CausePeersFailed     Cause = "PeersFailed"     // the validators work, but their sentries or other peers do not
+	CauseStuckRound      Cause = "StuckRound"      // consensus does not leave the prevote step
+	CauseDoubleSignCheck Cause = "DoubleSignCheck" // double_sign_check_height keeps nodes from starting
+	CauseKeyMismatch     Cause = "KeyMismatch"     // a node does not have the key that is staked
+	CauseStarting        Cause = "Starting"        // the nodes run, but do not serve RPC yet
+	CauseUnknown         Cause = "Unknown"         // no fault is visible
 )
 
 // causeKeyRemoved means that an unfinished handover has removed a validator's key. It is reported only if no other
@@ -61,11 +61,11 @@ type Diagnosis struct {
 	Total  int64 // voting power of the consensus set
 	// StuckPods are the pods whose nodes cannot leave the current round; see chain.NodeInspection.
 	StuckPods []types.UID `json:"-"`
-	// FailedFollowers are the nodes without a stake, such as sentries, that relay no votes. On a halted chain they
-	// may still have the last block.
+	// FailedFollowers are the nodes without a stake, such as sentries, that have failed and so relay no votes. Their
+	// height does not show the failure, because on a halted chain they can still have the last block.
 	FailedFollowers []string `json:"-"`
-	// MayResolveItself is true if the halt may end without any action by this network's user. The validators then
-	// lack peers that are still starting, or that other operators may repair.
+	// MayResolveItself is true if the halt may end without any action by this network's user. That is the case if the
+	// validators lack peers, and those peers are still starting or belong to other operators, who might repair them.
 	MayResolveItself bool `json:"-"`
 
 	affected affectedNodes // the validators that Message names
@@ -147,7 +147,8 @@ func (r nodeReport) problem(respondingCount int) (cause Cause, detail string) {
 			return CauseStuckRound, ""
 		}
 	case workload.IsReady(r.pod) && respondingCount == 0:
-		// The nodes may work, and only be hidden by a NetworkPolicy or a wrong address.
+		// No node responds although this pod is ready. The nodes might work, and be hidden from Rollcall by a
+		// NetworkPolicy or a wrong address. So report no problem.
 	case r.starting && r.keyRemoved:
 		return causeKeyRemoved, ""
 	case r.starting:
@@ -218,21 +219,25 @@ func diagnose(reports []nodeReport, totalPower int64) *Diagnosis {
 		CauseNoPeers,
 		CauseStuckRound,
 	}
-	// A restart fixes the last two causes. Ignore them if the other problems would still prevent a quorum.
+	// A restart fixes the last two causes in this list, CauseNoPeers and CauseStuckRound. Drop them from the list if
+	// the other problems would still prevent a quorum after that restart.
 	fixedByRestart := affectedByCause[CauseNoPeers].power + affectedByCause[CauseStuckRound].power
 	powerAfterRestart := quorum.Power{Total: totalPower, Live: healthyPower.Live + fixedByRestart}
 	if !powerAfterRestart.HasQuorum() {
 		causes = causes[:len(causes)-2]
 	}
 	worst := slices.MaxFunc(causes, func(a, b Cause) int { return cmp.Compare(affectedByCause[a].power, affectedByCause[b].power) })
-	// Prefer a wrong app hash to a weaker explanation. The diverged node may be the only peer of the other nodes, and
-	// a restart cannot repair it.
+	// If a validator has a wrong app hash, blame it in two more cases. First, the other nodes lack peers: the diverged
+	// node might be their only peer, and a restart cannot repair it. Second, nothing else explains the halt: all voting
+	// power is in this network, no node is starting, and the healthy nodes have a quorum.
 	blameDivergedNode := affectedByCause[CauseAppHash].power > 0 &&
 		(worst == CauseNoPeers ||
 			healthyPower.HasQuorum() && starting.power == 0 && managedPower == totalPower)
 	if blameDivergedNode {
 		worst = CauseAppHash
 	}
+	// A problem explains the halt if it prevents a quorum. If external validators hold some of the voting power, their
+	// state is unknown, so any problem of this network might explain the halt.
 	switch affected := affectedByCause[worst]; {
 	case affected.power > 0 && (!healthyPower.HasQuorum() || managedPower < totalPower), blameDivergedNode:
 		d.setCauseWithRepairAdvice(worst, affectedByCause, reports)

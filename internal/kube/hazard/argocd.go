@@ -56,6 +56,7 @@ func applicationOf(object metav1.Object) (manager, bool) {
 	if slices.ContainsFunc(object.GetManagedFields(), func(e metav1.ManagedFieldsEntry) bool { return e.Manager == fieldmanager.ArgoCD }) {
 		name = cmp.Or(name, object.GetLabels()["argocd.argoproj.io/instance"], object.GetLabels()["app.kubernetes.io/instance"]) // tracking by label
 	}
+	// An Application outside Argo CD's own namespace is tracked as NAMESPACE_NAME.
 	if namespace, shortName, hasNamespace := strings.Cut(name, "_"); hasNamespace {
 		return manager{&argoApplication, namespace, shortName}, true
 	}
@@ -63,8 +64,8 @@ func applicationOf(object metav1.Object) (manager, bool) {
 }
 
 // missingInApplication returns the settings that an Argo CD Application lacks. paths are the fields of the StatefulSet
-// that Rollcall sets. The settings are needed even without self-healing, because the sync of any commit applies all
-// fields.
+// that Rollcall sets. The settings are needed even if the Application has selfHeal off, because the sync of any commit
+// applies all fields.
 func missingInApplication(spec managerSpec, set *appsv1.StatefulSet, paths []string) (all []missingSetting) {
 	paths = slices.DeleteFunc(slices.Clone(paths), func(path string) bool {
 		return slices.ContainsFunc(spec.IgnoreDifferences, func(r argoRule) bool { return r.ignores(set, path) })
@@ -98,8 +99,8 @@ var destructiveOptions = []struct{ option, consequence string }{
 	{"Force=true", "can delete and recreate StatefulSet %s, which stops all of its pods"},
 }
 
-// checkSyncOptions reports the destructiveOptions of a node's StatefulSet and of its Application. object is that
-// Application, or nil if it is unreadable.
+// checkSyncOptions reports the destructiveOptions that are set on a chain node's StatefulSet or on its Application. app
+// identifies that Application, and object is its content, or nil if it is unreadable.
 func (s *search) checkSyncOptions(app manager, object *managerObject, node Node) {
 	setOptions := strings.Split(strings.ReplaceAll(node.StatefulSet.Annotations[syncOptionsAnnotation], " ", ""), ",")
 	for _, destructive := range destructiveOptions {

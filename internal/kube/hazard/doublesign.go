@@ -15,9 +15,11 @@ import (
 // doubleSignSetting matches the setting as a TOML key, a flag or an environment variable.
 var doubleSignSetting = regexp.MustCompile(`(?i)double[_-]sign[_-]check[_-]height["']?[ \t]*[=: \t][ \t]*\\?["']?([0-9]+)`)
 
+// doubleSignEffect is the part of a message that explains why the setting is a hazard.
 const doubleSignEffect = "a validator that restarts while the chain is halted then finds its own signature and cannot start"
 
-// DoubleSignAdvice is the advice for a chain node whose log shows nodelog.HasDoubleSignPanic.
+// DoubleSignAdvice is the advice for a chain node that has exited because of double_sign_check_height, as
+// nodelog.HasDoubleSignPanic detects in its log.
 const DoubleSignAdvice = "remove consensus.double_sign_check_height from the nodes' settings"
 
 // checkDoubleSignSetting reports validators that set CometBFT's consensus.double_sign_check_height. At its start,
@@ -64,7 +66,9 @@ func (s *search) doubleSignHeight(ctx context.Context, pod *corev1.Pod) (from se
 		}
 		// The last value counts, as in a sed command that replaces one value with another.
 		value := strings.TrimLeft(matches[len(matches)-1][1], "0")
-		if value != "" || i == 0 { // the first source is the node's container, where a 0 overrides the files
+		// The first source is the chain node's container. Its flags and variables override the files, so a 0 there is
+		// final.
+		if value != "" || i == 0 {
 			return from, value
 		}
 	}

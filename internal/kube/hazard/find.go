@@ -23,7 +23,7 @@ const (
 	// DoubleSignCheck means that double_sign_check_height is set. A validator that restarts on a halted chain then
 	// cannot start.
 	DoubleSignCheck Kind = "double_sign_check_height"
-	// OrderedReady means that the StatefulSet recreates a lost pod only while all lower pods are ready.
+	// OrderedReady means that the StatefulSet recreates a lost pod only while all pods with lower ordinals are ready.
 	OrderedReady Kind = "pod management"
 	// PeersByPodName means that peer addresses resolve to pod IP addresses, which change with each restart.
 	PeersByPodName Kind = "peer addresses"
@@ -45,9 +45,9 @@ type Node struct {
 	// StatefulSet is the node's StatefulSet, or its Deployment converted to a StatefulSet. It is nil for a workload of
 	// another kind.
 	StatefulSet *appsv1.StatefulSet
-	// RPC is the URL at which Rollcall reaches the node; empty if it needs no check.
+	// RPC is the URL at which Rollcall reaches the node; empty to skip the check of the Service behind that URL.
 	RPC string
-	// Cluster is the Kubernetes cluster that runs the node; empty for the cluster of the clients.
+	// Cluster is the Kubernetes cluster that runs the node; empty for the cluster that Find's clients connect to.
 	Cluster string
 	// IsFollower is true for a non-validator node, such as a sentry.
 	IsFollower bool
@@ -128,7 +128,7 @@ type search struct {
 	managers         map[manager]*managerObject      // a cache
 	schemas          map[*managerKind]*openAPISchema // a cache
 	needsGuard       bool                            // a GitOps tool applies a StatefulSet, so Rollcall's admission policy gitops-guard is needed
-	mayResetReplicas bool                            // that tool may restore an earlier replica count
+	mayResetReplicas bool                            // a GitOps tool could reset the validators' replicas to the count in a manifest
 }
 
 func newSearch(c *kube.Clients, nodes []Node) *search {

@@ -79,7 +79,7 @@ func (t fluxTarget) selects(set *appsv1.StatefulSet) bool {
 }
 
 // missingRule returns the Flux ignore rule that must be added for the paths that no existing rule covers. format is the
-// YAML around that rule, with %s in the rule's place.
+// YAML around that rule, with %s in the rule's place. The result is nil if all paths are covered.
 func missingRule(format string, requiredField versionedField, rules []fluxRule, set *appsv1.StatefulSet, paths []string) []missingSetting {
 	paths = slices.DeleteFunc(slices.Clone(paths), func(path string) bool {
 		return slices.ContainsFunc(rules, func(r fluxRule) bool { return r.Target.selects(set) && slices.Contains(r.Paths, path) })
@@ -104,8 +104,8 @@ func missingInHelmRelease(spec managerSpec, set *appsv1.StatefulSet, paths []str
 			return p.Target.selects(set) && p.removesStrategy()
 		})
 	}
-	ownerChoseOnDelete := set.Spec.UpdateStrategy.Type == appsv1.OnDeleteStatefulSetStrategyType && set.Annotations[workload.OnDeleteAnnotation] == ""
-	if !strategyRemoved && !ownerChoseOnDelete {
+	userChoseOnDelete := set.Spec.UpdateStrategy.Type == appsv1.OnDeleteStatefulSetStrategyType && set.Annotations[workload.OnDeleteAnnotation] == ""
+	if !strategyRemoved && !userChoseOnDelete {
 		all = append(all, missingSetting{
 			yaml: `postRenderers: [{kustomize: {patches: [{target: {kind: StatefulSet}, ` +
 				`patch: "{apiVersion: apps/v1, kind: StatefulSet, metadata: {name: all}, spec: {updateStrategy: null}}"}]}}]`,
@@ -139,7 +139,8 @@ func (p fluxPatch) removesStrategy() bool {
 }
 
 // checkFluxHealthChecks reports what is missing from the Kustomization that checks the health of the named
-// ValidatorNetwork. owner is the object that applies that ValidatorNetwork.
+// ValidatorNetwork. owner is the Kustomization that applies that ValidatorNetwork; it has no name if a HelmRelease
+// applies the network.
 func (s *search) checkFluxHealthChecks(ctx context.Context, owner manager, name string, statefulSets []*appsv1.StatefulSet) {
 	kustomizations, err := s.listManagers(ctx, owner, "")
 	if err != nil {
@@ -179,6 +180,7 @@ func (s *search) checkFluxHealthChecks(ctx context.Context, owner manager, name 
 					"{apiVersion: helm.toolkit.fluxcd.io/v2, kind: HelmRelease, name: %s, namespace: %s}", release.name, release.namespace)
 			}
 		}
+		// The health check must run only after the ValidatorNetwork and the StatefulSet have been applied.
 		for _, dependency := range []string{owner.name, setOwner.name} {
 			if dependency != "" && dependency != healthChecker.Metadata.Name &&
 				!slices.Contains(healthChecker.Spec.DependsOn, fluxReference{Name: dependency}) {

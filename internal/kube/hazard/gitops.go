@@ -24,10 +24,13 @@ import (
 // those changes.
 
 const (
+	// The JSON pointers of the StatefulSet fields that Rollcall sets, and that a GitOps tool must ignore.
 	strategyPath = "/spec/updateStrategy"
 	replicasPath = "/spec/replicas"
 
-	guardName   = "gitops-guard.rollcall.dev"
+	// guardName is the name of the GitOps guard's policy binding; see checkGitOpsGuard.
+	guardName = "gitops-guard.rollcall.dev"
+	// gitOpsGuide is the document to which messages refer the user.
 	gitOpsGuide = "docs/guides/gitops.md"
 )
 
@@ -42,12 +45,12 @@ type manager struct {
 
 func (m manager) String() string { return m.tool + " " + m.kind + " " + m.name }
 
-// managerKind describes one of those three kinds.
+// managerKind describes a kind of manager: Application, Kustomization or HelmRelease.
 type managerKind struct {
 	tool, kind string
 	resource   schema.GroupVersionResource
-	// missingSettings returns the settings that a spec needs for a StatefulSet. paths are the fields that Rollcall sets
-	// there.
+	// missingSettings returns the settings that a manager's spec lacks for a StatefulSet. paths are the StatefulSet's
+	// fields that Rollcall sets.
 	missingSettings func(spec managerSpec, set *appsv1.StatefulSet, paths []string) []missingSetting
 }
 
@@ -91,7 +94,9 @@ func (s *search) checkGitOpsSettings(ctx context.Context, node Node) {
 		return
 	}
 	object := s.readManager(ctx, owner)
-	if workload.SourceWorkload(node.StatefulSet).Kind == roster.Deployment { // committing the new image in advance is no solution, because that would restart the pod
+	// For a Deployment, the only advice is to suspend the tool. Committing the new image in advance is no solution,
+	// because that would restart the pod.
+	if workload.SourceWorkload(node.StatefulSet).Kind == roster.Deployment {
 		s.add(Finding{
 			Kind: GitOpsSelfHeal,
 			Message: fmt.Sprintf("%s may revert the image of Deployment %s during an upgrade, and so restart the previous binary",
@@ -109,11 +114,14 @@ func (s *search) checkGitOpsSettings(ctx context.Context, node Node) {
 		return
 	}
 	paths := []string{replicasPath, strategyPath}
-	if node.IsFollower && workload.Replicas(node.StatefulSet) > 1 { // Rollcall never changes the replicas of a StatefulSet with several non-validator nodes
-		paths = paths[1:]
+	// Rollcall never changes the replicas of a StatefulSet with several non-validator nodes.
+	if node.IsFollower && workload.Replicas(node.StatefulSet) > 1 {
+		paths = []string{strategyPath}
 	}
 	scaledByRollcall := !node.IsFollower && workload.Replicas(node.StatefulSet) > 1
-	if scaledByRollcall && (owner.managerKind == &helmRelease || len(owner.missingSettings(object.Spec, node.StatefulSet, paths[:1])) > 0) {
+	// A Helm upgrade disregards ignore rules, so no setting keeps a HelmRelease from resetting the replicas.
+	if scaledByRollcall &&
+		(owner.managerKind == &helmRelease || len(owner.missingSettings(object.Spec, node.StatefulSet, []string{replicasPath})) > 0) {
 		s.mayResetReplicas = true
 	}
 	for _, missing := range owner.missingSettings(object.Spec, node.StatefulSet, paths) {
@@ -158,6 +166,7 @@ func (s *search) readManager(ctx context.Context, m manager) *managerObject {
 	return s.managers[m]
 }
 
+// listManagers lists the objects that have the kind and the namespace of m, and match a field selector.
 func (s *search) listManagers(ctx context.Context, m manager, selector string) (all []managerObject, _ error) {
 	l, err := s.clients.Dynamic.Resource(m.resource).Namespace(m.namespace).List(ctx, metav1.ListOptions{FieldSelector: selector})
 	if err != nil {

@@ -1,9 +1,9 @@
 // Package hazard finds settings of a validator's workload that could halt the chain, delete a
 // signing state, or block an upgrade or a recovery, and returns the fix for each.
 //
-// It recognizes Helm, Argo CD and Flux by their labels and annotations, and operators by owner
-// references. It cannot see settings in an image, in a Secret or on a volume, or what a script or
-// a plain kubectl delete would remove.
+// It recognizes Helm, Argo CD and Flux by their labels and annotations, and Kubernetes operators by owner references.
+// It cannot see settings in an image, in a Secret or on a volume, or what a script or a plain kubectl delete would
+// remove.
 package hazard
 
 import (
@@ -25,7 +25,7 @@ import (
 type Finding struct {
 	Message string
 	Advice  remedy.Advice
-	// Kind is set in the findings of Find.
+	// Kind is set only in the findings of Find and FindHealthCheckGaps.
 	Kind Kind
 	// FixedInTemplate is true if only a running pod has the hazard, and its pod template does not.
 	FixedInTemplate bool
@@ -44,7 +44,9 @@ func FindUnpausedRollout(set *appsv1.StatefulSet) (Finding, bool) {
 	if r := strategy.RollingUpdate; r != nil && ptr.Deref(r.Partition, 0) >= max(ptr.Deref(set.Spec.Replicas, 1), 1) {
 		return Finding{}, false
 	}
-	if fieldmanager.GitOpsTool(set) != "" && metav1.GetControllerOf(set) == nil { // the manifest may come from a chart that has no value for the partition
+	// A GitOps tool may render the manifest from a chart that has no value for the partition. So advise a setting of
+	// the ValidatorNetwork instead of a patch.
+	if fieldmanager.GitOpsTool(set) != "" && metav1.GetControllerOf(set) == nil {
 		return Finding{Message: DescribeUnpausedRollout([]string{set.Name}), Advice: remedy.New("%s; reconcile then pauses the rollout", templatesAdvice)}, true
 	}
 	return Finding{
@@ -96,8 +98,8 @@ func FindVolumeDeletionRisk(claim *corev1.PersistentVolumeClaim, set *appsv1.Sta
 		return deletedBy("deleting the Argo CD application",
 			annotate(syncOptionsAnnotation+"="+strings.TrimPrefix(options+",Delete=false,Prune=false", ",")))
 	}
-	pruned := claim.Annotations[fluxPrune] != "disabled" && claim.Labels[fluxPrune] != "disabled"
-	if name := claim.Labels["kustomize.toolkit.fluxcd.io/name"]; name != "" && pruned {
+	prunable := claim.Annotations[fluxPrune] != "disabled" && claim.Labels[fluxPrune] != "disabled"
+	if name := claim.Labels["kustomize.toolkit.fluxcd.io/name"]; name != "" && prunable {
 		return deletedBy("pruning the Flux Kustomization "+name, annotate(fluxPrune+"=disabled"))
 	}
 	return Finding{}, false

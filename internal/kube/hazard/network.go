@@ -40,7 +40,8 @@ func readNodes(ctx context.Context, clients *kube.Clients, vnet *v1alpha1.Valida
 			return nil, err
 		}
 		var pod *corev1.Pod
-		if state.Pod != nil && (set == nil || state.IsOutdated) { // the listed pod has only a part of its spec, so read the whole pod
+		// To save memory, state.Pod has only a part of its spec, so read the whole pod.
+		if state.Pod != nil && (set == nil || state.IsOutdated) {
 			found, err := clients.ForCluster(state.Cluster).Kube.CoreV1().Pods(clients.Namespace).Get(ctx, state.Pod.Name, metav1.GetOptions{})
 			if err == nil {
 				pod = found
@@ -70,7 +71,8 @@ func readStatefulSet(ctx context.Context, clients *kube.Clients, states *workloa
 	return set, err
 }
 
-// NodeOf builds the Node for the pod with the given name. Either set or pod may be nil.
+// NodeOf builds the Node for the pod with the given name. set is the chain node's StatefulSet and pod is its existing
+// pod. One of the two may be nil.
 func NodeOf(name string, set *appsv1.StatefulSet, pod *corev1.Pod) Node {
 	if set == nil {
 		return Node{NextPod: pod}

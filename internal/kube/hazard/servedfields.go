@@ -21,6 +21,7 @@ type versionedField struct {
 }
 
 var (
+	// The fields of a Kustomization, a HelmRelease and an Application that need a recent release of their tool.
 	ignoreField      = versionedField{"ignore", "2.9"}
 	strategyField    = versionedField{"upgrade.strategy", "2.7"}
 	expressionsField = versionedField{"healthCheckExprs", "2.5"}
@@ -45,8 +46,9 @@ func (s openAPISchema) has(path string) bool {
 	return true
 }
 
-// adviceForField returns advice, which tells the user to set a field, if the installed tool supports that field.
-// Otherwise it returns the advice to upgrade the tool.
+// adviceForField adapts advice that tells the user to set a field. It returns the advice unchanged if the installed
+// tool supports the field, and otherwise advises an upgrade of the tool. If support is unknown, it adds the minimum
+// version to the advice.
 func (s *search) adviceForField(ctx context.Context, kind *managerKind, field versionedField, advice remedy.Advice) remedy.Advice {
 	if field == (versionedField{}) {
 		return advice
@@ -66,7 +68,7 @@ func (s *search) adviceForField(ctx context.Context, kind *managerKind, field ve
 }
 
 // readSchema returns the schema of a kind from the API server's OpenAPI document; nil if it is unavailable. Every user
-// may read that document, whereas reading the CRD needs a permission.
+// has permission to read that document, whereas reading the CRD needs a permission.
 func (s *search) readSchema(ctx context.Context, kind *managerKind) *openAPISchema {
 	client := s.clients.Kube.Discovery().RESTClient()
 	if client == nil {

@@ -27,12 +27,15 @@ type settingSource struct {
 	container, configMap, entry string
 }
 
+// chainSettingsConfigMap is the ConfigMap from which rollcall-node, Rollcall's wrapper for the chain binary, reads its
+// settings.
 const chainSettingsConfigMap = "chain-settings"
 
 // configMapsOf returns the names of the ConfigMaps that may hold settings of a pod's chain node.
 func configMapsOf(pod *corev1.Pod) []string {
 	node, spec := workload.NodeContainer(pod), pod.Spec
-	if name, err := nodepod.SettingsConfigMap(spec, node); err == nil && nodepod.UsesWrapper(node) { // the wrapper rollcall-node takes settings from no other volume
+	// The wrapper rollcall-node takes settings from only one volume, so ignore the other volumes.
+	if name, err := nodepod.SettingsConfigMap(spec, node); err == nil && nodepod.UsesWrapper(node) {
 		spec.Volumes = slices.DeleteFunc(slices.Clone(spec.Volumes), func(v corev1.Volume) bool {
 			return v.ConfigMap == nil || v.ConfigMap.Name != name
 		})
@@ -98,8 +101,8 @@ func (s *search) configMap(ctx context.Context, name string) map[string]string {
 	api := s.clients.Kube.CoreV1().ConfigMaps(s.clients.Namespace)
 	object, err := api.Get(ctx, name, metav1.GetOptions{})
 	if apierrors.IsForbidden(err) && name == chainSettingsConfigMap {
-		// Rollcall may lack the permission to get this ConfigMap, but it may always patch it. The dry run of an empty
-		// patch changes nothing and returns the object.
+		// Rollcall's Role always permits patching this ConfigMap, even where it does not permit reading it. The dry run
+		// of an empty patch changes nothing and returns the object.
 		object, err = api.Patch(ctx, name, types.MergePatchType, []byte("{}"), metav1.PatchOptions{
 			FieldManager: fieldmanager.RollcallName, DryRun: []string{metav1.DryRunAll},
 		})

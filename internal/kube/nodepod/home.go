@@ -55,6 +55,7 @@ func variableValue(container corev1.Container, name string) string {
 	line := CommandLine(container)
 	assignments := len(regexp.MustCompile(`(?:^|[^\w-])`+name+`\+?=`).FindAllString(line, -1))
 	for _, e := range slices.Backward(container.Env) {
+		// A variable of the environment counts only if the script does not assign it too.
 		if e.Name == name && assignments == 0 {
 			return e.Value
 		} else if e.Name == name {

@@ -28,8 +28,8 @@ func UsesWrapper(container corev1.Container) bool {
 	return slices.ContainsFunc(container.Command, func(arg string) bool { return binaryName.MatchString(shellComment.ReplaceAllString(arg, "")) })
 }
 
-// SettingsConfigMap returns the name of the ConfigMap from which rollcall-node in the given container reads its
-// settings, and the requests that Rollcall sends to it.
+// SettingsConfigMap returns the name of the ConfigMap from which rollcall-node in the given container reads both its
+// settings and Rollcall's requests.
 func SettingsConfigMap(pod corev1.PodSpec, container corev1.Container) (string, error) {
 	dir := "/settings"
 	args := slices.Concat(container.Command, container.Args)
@@ -56,7 +56,8 @@ func SettingsConfigMap(pod corev1.PodSpec, container corev1.Container) (string, 
 }
 
 // RequireSnapshots returns a fault.Refused error if the logs of the pods show that none of their nodes offers state
-// sync snapshots. It returns nil in case of doubt, such as for a log that is unreadable or rotated.
+// sync snapshots. It returns nil in case of doubt, such as for a log that is unreadable or rotated. It also returns nil
+// if a node has joined an existing chain, whose public nodes supply the snapshots.
 func RequireSnapshots(ctx context.Context, clients *kube.Clients, pods []*corev1.Pod) error {
 	var snapshotsDisabled, outdatedWrapper []string
 	for _, pod := range pods {
@@ -83,7 +84,8 @@ func RequireSnapshots(ctx context.Context, clients *kube.Clients, pods []*corev1
 	case len(snapshotsDisabled) > 0:
 		return fault.New(fault.Refused, "no node offers state sync snapshots: the settings of %s disable them",
 			strings.Join(snapshotsDisabled, ", ")).
-			WithAdvice(`in app.toml of ConfigMap chain-settings, set state-sync.snapshot-interval above 0 and a pruning other than "everything", then run: %s`, remedy.Roll())
+			WithAdvice(`in app.toml of ConfigMap chain-settings, set state-sync.snapshot-interval above 0 and a pruning other than "everything", then run: %s`,
+				remedy.Roll())
 	}
 	return nil
 }

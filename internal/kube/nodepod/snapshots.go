@@ -18,9 +18,9 @@ import (
 
 const (
 	// SnapshotSecret holds the snapshot URLs that the kubectl plugin has taken from a command line. Unlike
-	// chain.CredentialSecret it holds nothing else, so a chain node may safely load all of its entries.
+	// chain.CredentialSecret it holds nothing else, so a chain node can safely load all of its entries.
 	SnapshotSecret = "rollcall-snapshots"
-	// SnapshotPrefix begins the names of its entries.
+	// SnapshotPrefix begins the names of the entries of SnapshotSecret.
 	SnapshotPrefix = chain.CredentialPrefix + "STORED_"
 )
 
@@ -32,9 +32,9 @@ func SecretForEnvVar(variable string) string {
 	return chain.CredentialSecret
 }
 
-// MayHaveEnvVar reports whether a container may have an environment variable. The contents of an envFrom source are not
-// read, so any source may supply the variable. The exception is that variables with SnapshotPrefix come only from
-// SnapshotSecret, and that Secret supplies no others.
+// MayHaveEnvVar reports whether a container might have an environment variable. It does not read the contents of
+// envFrom sources, but assumes that SnapshotSecret supplies all variables that begin with SnapshotPrefix, and that any
+// other source supplies all other variables.
 func MayHaveEnvVar(container corev1.Container, variable string) bool {
 	return slices.ContainsFunc(container.Env, func(e corev1.EnvVar) bool { return e.Name == variable }) ||
 		slices.ContainsFunc(container.EnvFrom, func(from corev1.EnvFromSource) bool {

@@ -5,7 +5,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 )
 
-// Budget describes a PodDisruptionBudget as its owner has configured it. Guard temporarily overwrites minAvailable or
+// Budget describes a PodDisruptionBudget as the user has configured it. Guard temporarily overwrites minAvailable or
 // maxUnavailable to block evictions; this type has the original values.
 type Budget struct {
 	Name                         string

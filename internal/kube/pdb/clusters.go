@@ -19,7 +19,7 @@ type Cluster struct {
 	HasNoValidators bool
 }
 
-// forCluster returns a copy of the guard that acts on one member cluster.
+// forCluster returns a copy of the guard that acts on the named cluster.
 func (g Guard) forCluster(cluster string) Guard {
 	if cluster != "" {
 		g.homeCluster, g.cluster, g.Clients, g.Log = g.Clients.Cluster, cluster, g.Clients.ForCluster(cluster), g.Log.With("cluster", cluster)
@@ -30,7 +30,7 @@ func (g Guard) forCluster(cluster string) Guard {
 // visitor reads or writes the named budget, in the cluster on which g acts.
 type visitor func(g Guard, name string) (*budgetState, error)
 
-// visitAllClusters calls do for each budget of each cluster, and returns the results. Clusters are visited
+// visitAllClusters calls visitBudget for each budget of each cluster, and returns the results. Clusters are visited
 // concurrently, so an unresponsive cluster does not delay the others.
 func (g Guard) visitAllClusters(visitBudget visitor) (all []*budgetState, errs []error) {
 	if len(g.Clusters) == 0 {
@@ -44,13 +44,15 @@ func (g Guard) visitAllClusters(visitBudget visitor) (all []*budgetState, errs [
 	visits.Wait()
 	for i, c := range g.Clusters {
 		for _, err := range failed[i] {
-			// A budget need not exist in every cluster, as long as this cluster has at least one of the budgets.
+			// Ignore all errors of a cluster without validators. In any other cluster, a missing budget is no error if
+			// the cluster has at least one of the other budgets.
 			if !c.HasNoValidators && (len(found[i]) == 0 || !errors.Is(err, errMissing)) {
 				errs = append(errs, fmt.Errorf("cluster %s: %w", c.Name, err))
 			}
 		}
 	}
 	all = slices.Concat(found...)
+	// Each budget must exist in at least one cluster.
 	for _, name := range g.Budgets {
 		if len(errs) == 0 && !slices.ContainsFunc(all, func(b *budgetState) bool { return b.Name == name }) {
 			errs = append(errs, g.wrapAPIError(apierrors.NewNotFound(policyv1.Resource("poddisruptionbudgets"), name), "get", name))
@@ -59,6 +61,7 @@ func (g Guard) visitAllClusters(visitBudget visitor) (all []*budgetState, errs [
 	return all, errs
 }
 
+// visitOwnCluster calls visitBudget for each budget in the cluster on which g acts.
 func (g Guard) visitOwnCluster(visitBudget visitor) (all []*budgetState, errs []error) {
 	for _, name := range g.Budgets {
 		if b, err := visitBudget(g, name); err != nil {

@@ -2,11 +2,12 @@
 // alone is not enough: it counts ready pods, and a pod is ready before its validator signs.
 //
 // The package closes a budget by changing it to allow no eviction, and opens it by restoring the original setting. That
-// setting is stored in an annotation, so any later process can restore it exactly. It is restored immediately if the
-// budget's owner disables the guard.
+// setting is stored in an annotation, so any later process can restore it exactly. It is restored immediately if a user
+// disables the guard for the budget (see GuardSwitchAnnotation).
 //
-// Several budgets are open at the same time only if evictions under all of them are safe, even with concurrent
-// processes. Otherwise they take turns. The package cannot prevent a direct pod deletion, which ignores budgets.
+// Several budgets are open at the same time only if the chain can tolerate an eviction under each of them at once.
+// Otherwise they take turns. This rule holds even if several Rollcall processes run concurrently. The package cannot
+// prevent a direct pod deletion, which ignores budgets.
 package pdb
 
 import (
@@ -51,8 +52,8 @@ func settingOf(object *policyv1.PodDisruptionBudget) setting {
 	return setting{object.Spec.MinAvailable, object.Spec.MaxUnavailable}
 }
 
-// closed returns the setting that allows no eviction. It uses the same field as s. Otherwise a manifest that is applied
-// meanwhile would set both fields, which the API server rejects.
+// closed returns the setting that allows no eviction. It uses the same field as s. If it used the other field, applying
+// the user's manifest to the closed budget would leave both fields set, which the API server rejects.
 func (s setting) closed() setting {
 	if s.MinAvailable != nil {
 		return setting{MinAvailable: ptr.To(intstr.FromString("100%"))}
@@ -67,8 +68,8 @@ type closure struct {
 	setting            // the original setting
 	Reason   string    `json:"why"`
 	ClosedAt time.Time `json:"since"`
-	// QueuedAt is set while the budget is safe to open by itself, but must wait until other budgets have had their turn.
-	// It is the start of that wait.
+	// QueuedAt is set while the budget would be safe as the only open budget, but must wait until other budgets have
+	// had their turn. It is the start of that wait.
 	QueuedAt time.Time `json:"queued,omitzero"`
 	// OpenerID is the random ID of the call of Open that is about to open the budget. Any other write removes it.
 	OpenerID string `json:"claim,omitempty"`
@@ -189,16 +190,16 @@ func (g Guard) write(ctx context.Context, name string, current *budgetState, dec
 		if err == nil {
 			g.logChange(name, current.closure, desired)
 		}
-		current = nil
+		current = nil // read the budget again, even after a successful patch; the loop ends when nothing is left to change
 	}
 	return nil, fault.New(fault.Transient, "patch PodDisruptionBudget %s: too many conflicting updates", name)
 }
 
 func (g Guard) logChange(name string, before, after *closure) {
 	switch {
-	case after != nil && after.OpenerID != "": // the budget is about to open, which is logged then
+	case after != nil && after.OpenerID != "": // Open is about to open the budget, and that write is logged instead
 	case cmp.Or(after, before) != nil && !cmp.Or(after, before).QueuedAt.IsZero():
-		g.Log.Debug("alternating between disruption budgets", "budget", name, "open", after == nil) // several times a minute
+		g.Log.Debug("alternating between disruption budgets", "budget", name, "open", after == nil) // too frequent for the level Info
 	case after != nil:
 		g.Log.Info("node drains are blocked", "budget", name, "why", after.Reason)
 	case before != nil:
@@ -220,9 +221,9 @@ func readClosure(object *policyv1.PodDisruptionBudget) (*closure, error) {
 	return h, nil
 }
 
-// originalSetting returns the setting that a budget's owner has chosen. That is normally the setting in the recorded
-// closure. But if a closed budget allows evictions again, the owner has edited it since, and the edited setting is
-// returned.
+// originalSetting returns the setting that the user has chosen for a budget. That is normally the setting in the
+// recorded closure. But if the budget no longer has the setting that closed it, the user has edited it since, and the
+// edited setting is returned.
 func originalSetting(object *policyv1.PodDisruptionBudget, recorded *closure) setting {
 	current := settingOf(object)
 	if recorded != nil && current.equals(recorded.closed()) {

@@ -24,12 +24,12 @@ const (
 	reasonEvictionInProgress = "an eviction is in progress"
 )
 
-// Open opens as many budgets as are safe together, and closes the others. observe reads the current state of the pods.
-// Open returns the earliest time at which a budget that stays closed was closed, or zero if all are open. It also
-// returns all errors joined.
+// Open opens as many budgets as are safe together, and closes the others. observe reads the current state of the pods,
+// and returns a SafetyCheck for that state. Open returns the earliest closing time among the budgets that stay closed,
+// or zero if all are open. It also returns all errors joined.
 //
-// Two Rollcall processes may call Open concurrently, and no write is atomic across two budgets. So Open first claims a
-// closed budget by writing a random ID into it. It then closes all other budgets, which removes their claims. Finally
+// Two Rollcall processes might call Open concurrently, and no write is atomic across two budgets. So Open first claims
+// a closed budget by writing a random ID into it. It then closes all other budgets, which removes their claims. Finally
 // it opens the budget only if its own claim is still there. Of two concurrent calls, at least one therefore notices the
 // other. This needs no common API server, so it also works across clusters.
 func (g Guard) Open(ctx context.Context, observe func(context.Context) SafetyCheck) (earliestClosedAt time.Time, err error) {
@@ -138,7 +138,7 @@ func chooseOpenBudgets(all []*budgetState, checkSafety SafetyCheck, now time.Tim
 // after it. Among closed budgets, the longest wait comes first.
 func sortByPriority(all []*budgetState, now time.Time) []*budgetState {
 	var unguarded, open, waiting []*budgetState
-	var turnStartedAt time.Time // the start of the current turn
+	var turnStartedAt time.Time
 	for _, b := range all {
 		switch {
 		case b.isGuardOff():
@@ -147,6 +147,7 @@ func sortByPriority(all []*budgetState, now time.Time) []*budgetState {
 			open = append(open, b)
 		default:
 			waiting = append(waiting, b)
+			// A turn starts when the budgets of the previous turn are closed and queued, which is the latest QueuedAt.
 			if b.closure.QueuedAt.After(turnStartedAt) {
 				turnStartedAt = b.closure.QueuedAt
 			}

@@ -29,8 +29,8 @@ const (
 	portBytes    = 2
 )
 
-// ErrForbidden is the error for a user who may not forward ports. Since Kubernetes 1.35, that needs the verb create as
-// well as get.
+// ErrForbidden is the error for a user who has no permission to forward ports. Since Kubernetes 1.35, that needs the
+// verb create as well as get.
 var ErrForbidden = errors.New("no permission to get and create pods/portforward")
 
 // Dial connects to a port of a pod. subresource is the URL of the pod's portforward subresource, with exactly one port
@@ -39,7 +39,8 @@ var ErrForbidden = errors.New("no permission to get and create pods/portforward"
 func Dial(ctx context.Context, transport http.RoundTripper, subresource *url.URL) (net.Conn, error) {
 	// Do not follow redirects, because the transport would send its credentials to the new address.
 	client := &http.Client{Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
-	socket, response, err := websocket.Dial(ctx, subresource.String(), &websocket.DialOptions{HTTPClient: client, Subprotocols: []string{protocol}}) //nolint:bodyclose // Dial closes it
+	options := &websocket.DialOptions{HTTPClient: client, Subprotocols: []string{protocol}}
+	socket, response, err := websocket.Dial(ctx, subresource.String(), options) //nolint:bodyclose // websocket.Dial closes the response body
 	switch {
 	case err == nil:
 		socket.SetReadLimit(maxMessageBytes)

@@ -10,8 +10,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
 
-// NewImageTest returns a pod that pulls one image and tests it. If the chain node's command must come from the image,
-// the pod runs that command with --help. The pod mounts neither the validator's keys nor its data.
+// NewImageTest returns a pod that pulls one image and tests it. If the chain node's command certainly comes from the
+// image, and not from a volume, the pod runs that command with --help. The pod mounts neither the validator's keys nor
+// its data.
 func NewImageTest(validator *corev1.Pod, template *corev1.PodSpec, nodeContainer corev1.Container, image string) *corev1.Pod {
 	pod := New(validator, template, []string{image})
 	if c := &pod.Spec.Containers[0]; commandIsInImage(nodeContainer) {
@@ -45,6 +46,7 @@ func ImageTestResult(pod *corev1.Pod) (passed bool, cause string) {
 		return false, problem.Text
 	}
 	container, exit := pod.Spec.Containers[0], workload.LastExit(pod)
+	// A pod without arguments only pulls the image, and does not run the chain node's command.
 	if len(container.Args) == 0 || exit == nil {
 		return true, ""
 	}

@@ -1,8 +1,9 @@
 // Package pullpod builds a pod that makes a validator's Kubernetes node pull images before the validator restarts, and
 // reads the result from that pod's status.
 //
-// The pod's command deliberately does not exist, so the pod needs no shell and runs nothing from the images. The
-// exception is NewImageTest. The pod has no volume and no token, and meets the restricted Pod Security Standard.
+// The pod's command deliberately does not exist, so the pod needs no shell and runs nothing from the images. Only the
+// pod of NewImageTest can run a real command. The pod has no volume and no token, and meets the restricted Pod Security
+// Standard.
 package pullpod
 
 import (
@@ -27,8 +28,8 @@ func NameForPod(validator *corev1.Pod) string {
 }
 
 // New returns a pod that pulls some images of a pod template on the Kubernetes node of a validator's pod. The
-// validator's pod owns the new pod, so Kubernetes deletes it at the validator's restart, even if Rollcall is killed
-// first.
+// validator's pod owns the new pod, so Kubernetes deletes the new pod at the validator's restart, even if Rollcall is
+// killed first.
 func New(validator *corev1.Pod, template *corev1.PodSpec, images []string) *corev1.Pod {
 	minimalResources := corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("10m"), corev1.ResourceMemory: resource.MustParse("16Mi")}
 	spec := corev1.PodSpec{
@@ -36,8 +37,8 @@ func New(validator *corev1.Pod, template *corev1.PodSpec, images []string) *core
 		ImagePullSecrets: template.ImagePullSecrets, ServiceAccountName: template.ServiceAccountName, // the account may have pull secrets, too
 		RestartPolicy: corev1.RestartPolicyNever, TerminationGracePeriodSeconds: new(int64(0)),
 		AutomountServiceAccountToken: new(false), EnableServiceLinks: new(false),
-		// The kubelet checks runAsNonRoot only after the pull. An image that runs as root is therefore pulled without a
-		// runAsUser.
+		// The kubelet checks runAsNonRoot only after the pull. The pod therefore needs no runAsUser: an image that runs
+		// as root fails that check, but has been pulled by then.
 		SecurityContext: &corev1.PodSecurityContext{
 			RunAsNonRoot: new(true), SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault},
 		},
@@ -80,6 +81,7 @@ var reasonsAfterPull = []string{"CreateContainerConfigError", "CreateContainerEr
 // Progress reports whether a pull pod's Kubernetes node has all images. If not, problem describes a failed pull, if
 // any.
 func Progress(pod *corev1.Pod) (pulled bool, problem workload.Diagnosis) {
+	// pending has only the statuses of the containers that still wait for their images.
 	pending := &corev1.Pod{ObjectMeta: pod.ObjectMeta}
 	for _, c := range pod.Status.ContainerStatuses {
 		if waiting := c.State.Waiting; waiting != nil && !slices.Contains(reasonsAfterPull, waiting.Reason) {

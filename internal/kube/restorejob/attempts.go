@@ -7,11 +7,12 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// Rollcall must know whether an earlier pod of the Job may have changed the volume. An evicted pod is deleted, so only
-// the Job's count of failed pods shows that it existed. The Job's failure policy therefore must not ignore evictions.
+// Rollcall must know whether an earlier pod of the Job may have changed the chain node's volume. An evicted pod is
+// deleted, so only the Job's count of failed pods shows that it existed. The Job's failure policy therefore must not
+// ignore evictions.
 //
-// To keep evictions from failing the Job, its backoffLimit (maxPods) is high. HasFailed applies the lower limit
-// maxCrashes to the pods that really crashed.
+// Evicted pods thus count toward the Job's backoffLimit, so that limit (maxPods) is high. HasFailed applies the lower
+// limit maxCrashes, and counts only the pods that really crashed.
 const (
 	maxPods    = 100
 	maxCrashes = 3

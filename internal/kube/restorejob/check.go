@@ -21,7 +21,7 @@ import (
 
 var (
 	// ErrNeedsFlag is wrapped by the error for a resync that needs the flag --home or --run-as. The workload itself may
-	// need no change. The text is part of a longer message.
+	// need no change. The text completes a sentence such as "the user of the node in StatefulSet a is unknown".
 	ErrNeedsFlag = errors.New("is unknown")
 	// ErrSharedStatefulSet is wrapped by the error for a node whose StatefulSet also runs other nodes.
 	ErrSharedStatefulSet = errors.New("cannot be stopped alone")
@@ -31,12 +31,13 @@ var (
 // empty for a node that runs the wrapper rollcall-node, which replaces the data itself and needs no Job.
 type Plan struct {
 	v1alpha1.ResyncRequest
-	// VolumeWarning is set if Rollcall could not verify that the node's next pod gets the same hostPath volume.
+	// VolumeWarning is set if the data is on a hostPath volume, and Rollcall could not verify that the chain node's
+	// next pod will run on the same Kubernetes node.
 	VolumeWarning error
 }
 
-// PlanWithDefaults returns the plan for a resync without flags, or an error if the node's workload does not allow a
-// resync. The error's advice describes the change that is needed. Nothing is written.
+// PlanWithDefaults returns the plan for a resync without the flags --home and --run-as, or an error if the node's
+// workload does not allow a resync. The error's advice describes the change that is needed. Nothing is written.
 func PlanWithDefaults(ctx context.Context, clients *kube.Clients, states *workload.NodeStates, ordinal int) (Plan, error) {
 	if err := states.Layout.RequirePodTemplate(ordinal); err != nil {
 		return Plan{}, err
@@ -57,7 +58,8 @@ func CheckScaleToZero(states *workload.NodeStates, ordinal int, set *appsv1.Stat
 	case states.ByOrdinal[ordinal].RestartBlocker != nil:
 		return states.ByOrdinal[ordinal].RestartBlocker
 	case states.SharesStatefulSet(ordinal):
-		return fault.New(fault.Refused, "%s does not run rollcall-node, and its pod %w in %s", states.Layout.DisplayName(ordinal), ErrSharedStatefulSet, workloadTitle(set)).
+		return fault.New(fault.Refused, "%s does not run rollcall-node, and its pod %w in %s",
+			states.Layout.DisplayName(ordinal), ErrSharedStatefulSet, workloadTitle(set)).
 			WithAdvice("give each node a StatefulSet of its own")
 	case states.ByOrdinal[ordinal].Controller != "":
 		return workload.OperatorOwnedError(set.Name, states.ByOrdinal[ordinal].Controller)

@@ -39,8 +39,9 @@ func Name(r nodeapi.ResyncRequest) string {
 	return "resync-" + strings.ToLower(cmp.Or(string(r.FinalAction), "data")) + "-" + r.ID
 }
 
-// New returns the Job for a request. rollcallPod is a pod of Rollcall, whose image the Job runs. planned is a result of
-// CompleteRequest.
+// New returns the Job for a request. rollcallPod is a pod of Rollcall, whose image the Job runs. planned is the user's
+// request as CompleteRequest has completed it, and determines where and as which user the Job runs. request is passed
+// to the Job's process.
 func New(set *appsv1.StatefulSet, rollcallPod *corev1.Pod, planned v1alpha1.ResyncRequest, request nodeapi.ResyncRequest) (*batchv1.Job, error) {
 	volumes, err := storageOf(set, planned.Home)
 	if err != nil {
@@ -89,7 +90,9 @@ func New(set *appsv1.StatefulSet, rollcallPod *corev1.Pod, planned v1alpha1.Resy
 	}
 	return &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: Name(request), Labels: labels}, Spec: batchv1.JobSpec{
 		BackoffLimit: new(int32(maxPods)),
-		// With a failure policy, a replacement pod starts only after its predecessor has ended.
+		// The failure policy ends the Job at an error that a retry cannot fix. Having any failure policy also makes
+		// Kubernetes start a replacement pod only after its predecessor has ended, so two pods never write the volume
+		// at once.
 		PodFailurePolicy: &batchv1.PodFailurePolicy{Rules: []batchv1.PodFailurePolicyRule{{
 			Action: batchv1.PodFailurePolicyActionFailJob,
 			OnExitCodes: &batchv1.PodFailurePolicyOnExitCodesRequirement{

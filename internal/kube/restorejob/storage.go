@@ -51,7 +51,8 @@ func (s *storage) usesHostPath() bool {
 	return slices.ContainsFunc(s.volumes, func(v corev1.Volume) bool { return v.HostPath != nil })
 }
 
-// storageOf returns the mounts of the node container that hold its data, its home and its settings.
+// storageOf returns the mounts of the chain node's container that hold its data directory, its home directory and its
+// settings. It returns an error if a Job cannot replace the data through those mounts.
 func storageOf(set *appsv1.StatefulSet, home string) (result storage, err error) {
 	node, dataDir := workload.TemplateNodeContainer(set), path.Join(home, "data")
 	mount, source := volumeAt(set, dataDir)
@@ -91,8 +92,9 @@ func isPersistent(v corev1.VolumeSource) bool {
 	return v.PersistentVolumeClaim != nil || v.HostPath != nil
 }
 
-// volumeAt returns the innermost mount of the chain node's container that holds a path. source is empty if another pod
-// cannot mount the same directory.
+// volumeAt returns the innermost mount of the chain node's container that holds a path. source is the mount's volume.
+// It is empty if no mount holds the path, or if the mount has a subPathExpr, which may name a different directory in
+// another pod.
 func volumeAt(set *appsv1.StatefulSet, file string) (mount corev1.VolumeMount, source corev1.VolumeSource) {
 	mount = nodepod.MountOf(workload.TemplateNodeContainer(set), file)
 	if mount.SubPathExpr != "" {

@@ -21,8 +21,8 @@ var specifyUserAdvice = remedy.SetParameterTask("runAs", "specify the user ID of
 
 // configuredUser returns a container's effective runAsUser, which may be nil, and its effective runAsNonRoot.
 func configuredUser(spec corev1.PodSpec, container corev1.Container) (user *int64, nonRoot bool) {
-	podContext, containerContext := cmp.Or(spec.SecurityContext,
-		&corev1.PodSecurityContext{}), cmp.Or(container.SecurityContext, &corev1.SecurityContext{})
+	podContext := cmp.Or(spec.SecurityContext, &corev1.PodSecurityContext{})
+	containerContext := cmp.Or(container.SecurityContext, &corev1.SecurityContext{})
 	return cmp.Or(containerContext.RunAsUser, podContext.RunAsUser), *cmp.Or(containerContext.RunAsNonRoot, podContext.RunAsNonRoot, new(false))
 }
 
@@ -37,7 +37,8 @@ func runningUser(ctx context.Context, clients *kube.Clients, listed *corev1.Pod)
 	if user := workload.NodeContainerStatus(listed).User; user != nil && user.Linux != nil {
 		return new(user.Linux.UID), nil
 	}
-	pod, err := clients.Kube.CoreV1().Pods(clients.Namespace).Get(ctx, listed.Name, metav1.GetOptions{}) // a listed pod's spec is abridged
+	// Package workload drops the security context from the pods that it lists, so read the whole pod.
+	pod, err := clients.Kube.CoreV1().Pods(clients.Namespace).Get(ctx, listed.Name, metav1.GetOptions{})
 	if err != nil {
 		return nil, kube.WrapAPIError(err, "get", "pods", clients.Namespace, listed.Name)
 	}

@@ -12,7 +12,8 @@ const AutoscalerAnnotation = "rollcall.dev/node-autoscaler"
 
 // predictAutoscaledNode returns the Kubernetes node that an autoscaler would probably create for a pod. The result has
 // the labels of the pod's current Kubernetes node, such as its zone, and those of the pod's nodeSelector. It lacks the
-// labels that identify the current Kubernetes node, so a local volume does not match it.
+// labels whose value is the current Kubernetes node's name or hostname, so the node affinity of a local volume does not
+// match the result.
 func predictAutoscaledNode(pod *corev1.Pod, current *corev1.Node) *corev1.Node {
 	node := &corev1.Node{}
 	node.Name, node.Labels = current.Name+"-successor", map[string]string{}

@@ -18,7 +18,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube"
 )
 
-// perPage bounds the memory that a list of a large cluster takes.
+// perPage is the page size of list requests. It bounds the memory that listing the Nodes or PersistentVolumes of a
+// large cluster takes.
 const perPage = 100
 
 // WhyUnschedulable returns why no Kubernetes node would accept the replacement of the pod podName, which now runs on
@@ -26,7 +27,7 @@ const perPage = 100
 // means that the answer is unknown.
 //
 // nextSpec returns the replacement's spec, or nil if the spec stays the same. If hasAutoscaler is true, a Kubernetes
-// node that has yet to be created counts too.
+// node that the autoscaler would probably create can also accept the replacement.
 func WhyUnschedulable(
 	ctx context.Context, clients *kube.Clients, podName, nodeName string, hasAutoscaler bool, nextSpec func() (*corev1.PodSpec, error),
 ) (string, error) {
@@ -42,7 +43,7 @@ func WhyUnschedulable(
 	if err != nil {
 		return "", err
 	}
-	if next != nil { // keep the pod's tolerations, which include those that admission adds
+	if next != nil { // the current tolerations are kept, because admission would add some of them to the replacement too
 		pod.Spec.NodeSelector, pod.Spec.Affinity = next.NodeSelector, next.Affinity
 		pod.Spec.Tolerations = append(pod.Spec.Tolerations, next.Tolerations...)
 	}

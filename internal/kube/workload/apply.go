@@ -18,7 +18,8 @@ import (
 )
 
 // This file has the only code that writes a StatefulSet's pod template and update strategy. Rollcall keeps rollouts
-// paused, so a new template restarts no pod. It reaches a pod only when that pod is deleted.
+// paused, so a new template restarts no pod. A chain node gets the new template only when its pod is deleted and
+// recreated.
 
 // Update is a change of one StatefulSet or Deployment. Applying it restarts no pod.
 type Update struct {
@@ -27,25 +28,26 @@ type Update struct {
 	// BaseRevision is an earlier revision, or empty. Its pod template replaces the current template before the other
 	// changes are applied.
 	BaseRevision string
-	// Image replaces the node's image in every container that has it.
+	// Image, unless it is empty, replaces the chain node's current image in every container that uses that image.
 	Image string
 	// HaltHeight is the height at which the node must stop. A value of 0 removes the setting, and nil leaves it
 	// unchanged.
 	HaltHeight *int64
-	// HaltVariable is the environment variable from which the chain binary reads a positive HaltHeight. It is empty for
-	// a node that runs the wrapper rollcall-node, which has a fixed variable.
+	// HaltVariable is the environment variable from which the chain binary reads HaltHeight, if HaltHeight is positive.
+	// It is empty for a node that runs the wrapper rollcall-node, which has a fixed variable.
 	HaltVariable string
 	// Volume is merged into the template's volume of the same name. It cannot be combined with BaseRevision.
 	Volume   *corev1.Volume
 	Strategy Strategy
 }
 
-// Strategy decides which revision a pod gets if it is deleted or evicted. No value changes an OnDelete strategy that
-// the StatefulSet's owner has chosen.
+// Strategy decides which revision a pod gets if it is deleted or evicted. If the user, and not Rollcall, has set the
+// StatefulSet to OnDelete, every Strategy leaves that setting in place.
 type Strategy int
 
 const (
-	// KeepStrategy leaves the update strategy unchanged, unless the change of the template would restart pods.
+	// KeepStrategy leaves the update strategy unchanged, unless the change of the template would restart pods. In that
+	// case the rollout is paused.
 	KeepStrategy Strategy = iota
 	// PauseRollout sets a partition above all ordinals, so that a recreated pod gets status.currentRevision. An earlier
 	// PinTemplate stays in effect until every pod has the pinned template.
@@ -58,7 +60,7 @@ const (
 // Apply implements Workloads.
 func (w commonWorkloads) Apply(ctx context.Context, plans []Update, auth WriteAuth) (map[int]string, error) {
 	planByWorkload := map[roster.Workload]Update{}
-	for _, plan := range slices.Backward(plans) {
+	for _, plan := range slices.Backward(plans) { // backward, so that the first update of a workload wins
 		if w.order.HasPodTemplate(plan.Ordinal) {
 			planByWorkload[w.order.Workload(plan.Ordinal)] = plan
 		}
@@ -92,7 +94,7 @@ func (w commonWorkloads) applyTo(ctx context.Context, kind roster.Kind, plan Upd
 
 func (w *statefulSet) apply(ctx context.Context, plan Update, auth WriteAuth) (*appsv1.StatefulSet, error) {
 	base, err := w.baseTemplate(ctx, plan)
-	if err == nil && plan.Strategy == PauseRollout { // only an up-to-date status shows whether a pin may end
+	if err == nil && plan.Strategy == PauseRollout { // a pin ends when all pods are updated, which only an up-to-date status shows
 		_, err = w.awaitObserved(ctx)
 	}
 	if err != nil {
@@ -103,6 +105,7 @@ func (w *statefulSet) apply(ctx context.Context, plan Update, auth WriteAuth) (*
 	var endsPin bool
 	set, err := w.write(ctx, auth, func(set *appsv1.StatefulSet) (edit statefulSetWrite) {
 		edit.template = base
+		// The whole template need not be replaced if there is no base revision, or if the StatefulSet already has it.
 		if base == nil || isStatusCurrent(set) && set.Status.UpdateRevision == plan.BaseRevision {
 			edit.template = templatePatch(set, plan)
 		}
@@ -121,8 +124,11 @@ func (w *statefulSet) apply(ctx context.Context, plan Update, auth WriteAuth) (*
 	// of this write shows that another writer has edited the StatefulSet since.
 	case onlyRestores && set.Status.UpdateRevision != plan.BaseRevision && set.Generation > expectedGeneration:
 		return nil, fault.New(fault.Transient, "another writer has replaced the restored pod template of StatefulSet %s", w.name).
-			WithAdvice("suspend the tool that manages that StatefulSet, or %s in its manifest; then %s", remedy.FixTemplate.WithText("revert the template"), remedy.RunCommandAgain)
-	case endsPin && set.Status.CurrentRevision != set.Status.UpdateRevision: // a pod has stopped while the pin was being removed, so pin again
+			WithAdvice("suspend the tool that manages that StatefulSet, or %s in its manifest; then %s",
+				remedy.FixTemplate.WithText("revert the template"), remedy.RunCommandAgain)
+	// If the current revision is still the old one after the pin was removed, a pod has stopped meanwhile. That pod
+	// would be recreated with the old revision, so pin again.
+	case endsPin && set.Status.CurrentRevision != set.Status.UpdateRevision:
 		return w.apply(ctx, Update{Strategy: PinTemplate}, auth)
 	}
 	return set, nil
@@ -131,6 +137,8 @@ func (w *statefulSet) apply(ctx context.Context, plan Update, auth WriteAuth) (*
 // onDeleteReasonFor converts a Strategy to the value of statefulSetWrite.strategy. unpins is true if that value ends a
 // pin.
 func onDeleteReasonFor(set *appsv1.StatefulSet, strategy Strategy) (_ *OnDeleteReason, unpins bool) {
+	// A pin stays until all pods are updated. Without it, a lost pod would return with the previous revision, whose
+	// binary might not work on the node's data any more.
 	switch pinned := onDeleteReasonOf(set) == OnDeleteForPin && !rolledOutSincePin(set); {
 	case strategy == PinTemplate && !control.Disabled("pin-revision"):
 		return new(OnDeleteForPin), false
@@ -148,8 +156,9 @@ type statefulSetWrite struct {
 	restoresRevision bool            // the template is that of an earlier revision
 }
 
-// withGitOpsHold adds HoldAnnotation to a write that pins a template, so that a GitOpsState tool does not replace that
-// template.
+// withGitOpsHold adds HoldAnnotation to a write that pins a template, so that a GitOps tool does not replace that
+// template. If the write is a rollback, the annotation records the revision that is rolled back. A write without a
+// template keeps the recorded revision.
 func (e statefulSetWrite) withGitOpsHold(set *appsv1.StatefulSet, annotations map[string]string) map[string]string {
 	switch {
 	case e.strategy == nil || *e.strategy != OnDeleteForPin:
@@ -163,8 +172,8 @@ func (e statefulSetWrite) withGitOpsHold(set *appsv1.StatefulSet, annotations ma
 }
 
 // write applies the edit that decide returns for the current StatefulSet. It changes the template, the strategy and
-// their annotations in a single patch. Between two patches, a pod could be recreated, or a GitOpsState tool could apply
-// its template again.
+// their annotations in a single patch. With separate patches, there would be a gap in which a pod could be recreated or
+// a GitOps tool could apply its template again.
 //
 // write waits until the controller has observed the change, and then removes Rollcall as the field manager of the
 // written fields.
@@ -172,7 +181,9 @@ func (w *statefulSet) write(ctx context.Context, auth WriteAuth, decide func(*ap
 	var edit statefulSetWrite
 	_, err := w.change(ctx, "update", auth, func(set *appsv1.StatefulSet) (spec map[string]any, annotations map[string]string) {
 		edit = decide(set)
-		if edit.strategy == nil && edit.template != nil && !isRolloutPaused(set) { // an applied manifest has removed the partition, so set it again
+		// If the rollout is not paused, for example because an applied manifest has removed the partition, the new
+		// template would restart pods. So set the partition in the same patch.
+		if edit.strategy == nil && edit.template != nil && !isRolloutPaused(set) {
 			edit.strategy = new(OnDeleteReason(""))
 		}
 		if edit.strategy != nil {

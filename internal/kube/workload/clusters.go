@@ -20,8 +20,8 @@ import (
 // may still be running its validators. Their pods are therefore reported as unknown, and never as absent, however long
 // the outage lasts.
 
-// ErrClusterUnreadable is wrapped by the error of Workloads.List if a cluster could not be read. Its text is part of a
-// longer message.
+// ErrClusterUnreadable is wrapped by the error of Workloads.List if a cluster could not be read. Its text completes the
+// sentence "cannot read cluster b, where validator-1 may still be signing".
 var ErrClusterUnreadable = errors.New("may still be signing")
 
 // unreadableError marks a failed API request, as opposed to a problem with the objects that a request returned.
@@ -45,14 +45,17 @@ func inEachCluster[T any](clusters []string, read func(cluster string) (T, error
 	return results, errs
 }
 
-// addFromClusters reads the given nodes, which are not in the validators' shared StatefulSet, and adds a HaltState for
-// each. copySource is the name of the StatefulSet in spec.workload.template, or empty.
+// addFromClusters reads the given nodes, which are not in the validators' shared StatefulSet, and adds a NodeState for
+// each. copySource is the StatefulSet that spec.workload.template names, from which the StatefulSets of new validators
+// are copied. It may be empty.
 func (w commonWorkloads) addFromClusters(ctx context.Context, states *NodeStates, nodes roster.Ordinals, copySource string) error {
 	nodesByCluster := states.Layout.GroupByCluster(nodes)
 	clusters := slices.Sorted(maps.Keys(nodesByCluster))
 	perCluster, errs := inEachCluster(clusters, func(cluster string) (*NodeStates, error) {
 		clusterStates := &NodeStates{Layout: states.Layout, ByOrdinal: map[int]NodeState{}}
-		for ordinal, state := range states.ByOrdinal { // include the nodes that are already known, to detect a selector that matches their pods
+		// Include the nodes that are already known, so that another node's selector that matches their pods is
+		// detected.
+		for ordinal, state := range states.ByOrdinal {
 			if state.Cluster == cluster {
 				clusterStates.ByOrdinal[ordinal] = state
 			}
@@ -89,6 +92,7 @@ func (w commonWorkloads) listInCluster(ctx context.Context, cluster string, stat
 	clients := w.client.ForCluster(cluster)
 	// List all pods, because the pods of separate Helm releases have no label in common.
 	pods := podList(func(visit func(*corev1.Pod)) error { return eachPod(ctx, clients, "", visit) })
+	// For a remote cluster, list the pods concurrently with the workloads.
 	if clients != w.client {
 		pods = pods.prefetch()
 	}
@@ -103,8 +107,8 @@ func (w commonWorkloads) listInCluster(ctx context.Context, cluster string, stat
 	if err != nil {
 		return unreadableError{err}
 	}
-	selected, err := newSelection(states.Layout,
-		slices.DeleteFunc(slices.Clone(nodes), func(ordinal int) bool { return states.Layout.StatefulSetName(ordinal) != "" }))
+	withoutStatefulSet := slices.DeleteFunc(slices.Clone(nodes), func(ordinal int) bool { return states.Layout.StatefulSetName(ordinal) != "" })
+	selected, err := newSelection(states.Layout, withoutStatefulSet)
 	if err != nil {
 		return err
 	}
@@ -132,14 +136,17 @@ func (u *NodeStates) setCluster(cluster string) {
 }
 
 // addUnreadableNodes records that the given nodes are unknown, because reading their cluster failed with cause. It
-// returns an error instead if the caller of List does not accept that, or if cause is not a failed request.
+// returns an error instead if the caller of List needs the state of one of those nodes, or if cause is not a failed API
+// request.
 func (w commonWorkloads) addUnreadableNodes(ctx context.Context, states *NodeStates, cluster string, nodes roster.Ordinals, cause error) error {
 	if !errors.As(cause, &unreadableError{}) || cluster == "" || ctx.Err() != nil {
 		return cause
 	}
+	// Tests can disable this safety check. The nodes then seem to have no pods, although they may still be signing.
 	if control.Disabled("unknown-cluster") {
 		return nil
 	}
+	// The network can do without non-validator nodes, and without validators that have been removed.
 	needed := slices.DeleteFunc(slices.Clone(nodes), states.Layout.MayBeUnreachable)
 	if slices.ContainsFunc(needed, func(ordinal int) bool { return w.mayBeUnreadable == nil || !w.mayBeUnreadable(ordinal) }) {
 		return unreadableClusterError(states.Layout, cluster, needed, cause)
@@ -159,7 +166,9 @@ func unreadableClusterError(order roster.Layout, cluster string, nodes roster.Or
 	if !fault.HasCode(cause, fault.Transient) {
 		return err.WithAdvice("to renew the member's credentials and permissions, run: %s", remedy.AddCluster(cluster))
 	}
-	return err.WithAdvice("%s when the cluster responds, and do not start its keys elsewhere; if the cluster is lost, see docs/guides/multi-cluster.md#a-lost-cluster", remedy.RunCommandAgain)
+	return err.WithAdvice(
+		"%s when the cluster responds, and do not start its keys elsewhere; if the cluster is lost, see docs/guides/multi-cluster.md#a-lost-cluster",
+		remedy.RunCommandAgain)
 }
 
 // UnreadableNodes returns the nodes whose cluster could not be read, except those that the network can do without.
@@ -172,5 +181,5 @@ func (u *NodeStates) UnreadableNodes() (nodes roster.Ordinals) {
 			nodes = append(nodes, ordinal)
 		}
 	}
-	return nodes.Union(nil)
+	return nodes.Union(nil) // sorts the ordinals
 }

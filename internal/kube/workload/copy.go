@@ -33,7 +33,8 @@ func (w *namedWorkloads) copyFor(ctx context.Context, ordinal int) (*appsv1.Stat
 	}
 	sourceValidator, ok := w.order.ValidatorNameOfStatefulSet(source.Name)
 	if !ok {
-		return nil, fault.New(fault.Config, "spec.workload.template %s does not match the name pattern %s of spec.workload.statefulSet", source.Name, w.order.StatefulSetPattern())
+		return nil, fault.New(fault.Config, "spec.workload.template %s does not match the name pattern %s of spec.workload.statefulSet",
+			source.Name, w.order.StatefulSetPattern())
 	}
 	sourceSecret, err := w.order.ExpandPlaceholdersForName(w.secret, sourceValidator)
 	if err != nil {
@@ -49,8 +50,8 @@ func (w *namedWorkloads) copyFor(ctx context.Context, ordinal int) (*appsv1.Stat
 }
 
 // requireDistinctKeys returns an error if all copies of source would load the same consensus key from a Secret that the
-// validators share. A copy differs from source only in its name and its ValidatorLabel, so the pod must use either of
-// them to select its entry of the Secret.
+// validators share. A copy differs from source only in its name and its ValidatorLabel, so the pod must use one of the
+// two to select its entry of the Secret. name is the name of the validator that source runs.
 func requireDistinctKeys(order roster.Layout, source *appsv1.StatefulSet, name, secret string) error {
 	entry, err := order.ExpandPlaceholdersForName(order.ConsensusEntryPattern(), name)
 	if err != nil {
@@ -62,16 +63,20 @@ func requireDistinctKeys(order roster.Layout, source *appsv1.StatefulSet, name, 
 	}
 	podJSON := string(encoded)
 	readsOwnName := strings.Contains(podJSON, `"metadata.labels['`+ValidatorLabel+`']"`) || strings.Contains(podJSON, `"metadata.name"`)
+	// The copies get distinct keys if the entry's name depends on the validator, the pod reads its own name or label,
+	// and the pod does not hard-code the entry of the source's validator.
 	if entry != order.ConsensusEntryPattern() && readsOwnName && !strings.Contains(podJSON, entry) {
 		return nil
 	}
-	return fault.New(fault.Config, "StatefulSet %s cannot be copied: all validators share Secret %s, and a copy would sign with the template's key (entry %s)", source.Name, secret, entry).
-		WithAdvice("give each validator its own Secret with {name} in spec.keys.secret, or select the entry by the label %s through the downward API", ValidatorLabel)
+	return fault.New(fault.Config, "StatefulSet %s cannot be copied: all validators share Secret %s, and a copy would sign with the template's key (entry %s)",
+		source.Name, secret, entry).
+		WithAdvice("give each validator its own Secret with {name} in spec.keys.secret, or select the entry by the label %s through the downward API",
+			ValidatorLabel)
 }
 
 // copyStatefulSet returns a validator's StatefulSet with the spec of source, but with secret in place of sourceSecret.
-// It does not copy the labels and annotations of source, because Helm or a GitOpsState tool would prune an object that
-// has its labels but is not in its manifests.
+// It does not copy the labels and annotations of source, because Helm or a GitOps tool would prune an object that has
+// the tool's labels but is missing from the manifests.
 func copyStatefulSet(source *appsv1.StatefulSet, name, validator, sourceSecret, secret string) (*appsv1.StatefulSet, error) {
 	if len(name) > maxStatefulSetNameLength {
 		return nil, fault.New(fault.Config, "StatefulSet %s could not create pods: its name is longer than %d characters", name, maxStatefulSetNameLength)
@@ -104,7 +109,8 @@ func copyStatefulSet(source *appsv1.StatefulSet, name, validator, sourceSecret, 
 	return result, nil
 }
 
-// replaceSecret replaces a pod's references to the Secret from, and reports whether there were any.
+// replaceSecret replaces a pod's references to the Secret named from with references to the Secret named to, and
+// reports whether there were any.
 func replaceSecret(pod *corev1.PodSpec, from, to string) (found bool) {
 	swap := func(name *string) {
 		if *name == from {

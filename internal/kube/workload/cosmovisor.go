@@ -17,8 +17,8 @@ const (
 	// daemonVariable names the binary that Cosmovisor runs. The variable does not prove that Cosmovisor runs, even
 	// together with DAEMON_HOME: some charts set both for scripts that start the binary directly.
 	daemonVariable = "DAEMON_NAME"
-	// detectedVariable is never set in a real pod. Listed pods lose their arguments to save memory, so this variable is
-	// added in memory if the arguments showed Cosmovisor.
+	// detectedVariable is never set in a real pod. To save memory, this package drops the container arguments of the
+	// pods that it lists. If those arguments showed Cosmovisor, it adds this variable to its copy of the pod.
 	detectedVariable = "ROLLCALL_COSMOVISOR_DETECTED"
 )
 
@@ -53,7 +53,8 @@ func setsVariable(container corev1.Container, name string) bool {
 // showsCosmovisor reports whether a container's command line proves that Cosmovisor runs.
 func showsCosmovisor(container corev1.Container) bool {
 	line := strings.Join(slices.Concat(container.Command, container.Args), " ")
-	// A chain's own binary takes "start", so "run start" shows that the image's entrypoint is Cosmovisor.
+	// A chain's own binary is called with "start", and Cosmovisor with "run start". Without a command, the arguments
+	// "run start" therefore show that the image's entrypoint is Cosmovisor.
 	isEntrypoint := len(container.Command) == 0 && strings.HasPrefix(line+" ", "run start ") && setsVariable(container, daemonVariable)
 	return isEntrypoint || setsVariable(container, detectedVariable) || cosmovisorCommand.MatchString(line)
 }
@@ -68,9 +69,9 @@ func suggestsCosmovisor(order roster.Layout, container corev1.Container) bool {
 	return order.Cosmovisor() == nil && setsVariable(container, daemonVariable) && !showsCosmovisor(container)
 }
 
-// MayRunCosmovisor reports whether the node runs Cosmovisor or seems to. The doubtful case is enough to permit an
-// upgrade without a new image, because a script can hide Cosmovisor. To suppress an alert, use the stricter
-// RunsCosmovisor.
+// MayRunCosmovisor reports whether the node certainly runs Cosmovisor, or only sets DAEMON_NAME. A script can hide
+// Cosmovisor, so this weak evidence is enough to permit an upgrade without a new image. It is not enough to suppress an
+// alert; use RunsCosmovisor for that.
 func (u NodeState) MayRunCosmovisor() bool { return u.RunsCosmovisor || u.SuggestsCosmovisor }
 
 // AllRunCosmovisor reports whether Cosmovisor runs in the pods of all these validators, and in the pods
@@ -79,6 +80,7 @@ func (u *NodeStates) AllRunCosmovisor(ordinals roster.Ordinals) bool {
 	return len(ordinals) > 0 && !slices.ContainsFunc(u.NodesOf(ordinals), func(ordinal int) bool {
 		state := u.ByOrdinal[ordinal]
 		podRunsCosmovisor := runsCosmovisor(u.Layout, NodeContainer(state.Pod))
+		// Rollcall does not know the pod template of a node that it only monitors, so the pod alone decides.
 		if u.Layout.IsWatchOnly(ordinal) {
 			return !podRunsCosmovisor
 		}

@@ -30,6 +30,7 @@ func (d *declaredImages) restore(ctx context.Context, clients *kube.Clients, sta
 		if state.PodRevision == "" || state.TemplateImage == "" {
 			continue
 		}
+		// Keep an image that already equals the template's, and an image that a user has set directly in the pod.
 		if NodeContainer(state.Pod).Image == state.TemplateImage || len(imageEdits(state.Pod)) > 0 {
 			continue
 		}
@@ -39,7 +40,9 @@ func (d *declaredImages) restore(ctx context.Context, clients *kube.Clients, sta
 				return err
 			}
 		}
-		if image != "" { // clone the slice, because listed pods share it; the chain node's container is first
+		// Pods with equal containers share one slice (see eachPod), so clone it. The chain node's container is the
+		// first.
+		if image != "" {
 			state.Pod.Spec.Containers = slices.Clone(state.Pod.Spec.Containers)
 			state.Pod.Spec.Containers[0].Image = image
 		}
@@ -74,8 +77,8 @@ func (d *declaredImages) imageOfRevision(ctx context.Context, clients *kube.Clie
 // imageEdits returns the managedFields entries of the clients that have changed an image of an existing pod, as kubectl
 // set image does. Such a pod no longer runs its revision.
 //
-// The pod's creator also owns the images. Its entry is recognized and skipped, because only the creator owns the
-// immutable restartPolicy.
+// The entry of the controller that created the pod also lists the images, but is no edit. It is recognized by the field
+// restartPolicy, which is immutable and so can be managed only by the pod's creator.
 func imageEdits(pod *corev1.Pod) (edits []metav1.ManagedFieldsEntry) {
 	for _, e := range pod.ManagedFields {
 		if e.Subresource != "" || e.FieldsV1 == nil {

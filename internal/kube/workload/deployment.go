@@ -20,7 +20,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// This file reads the HaltState of a chain node that runs in a Deployment.
+// This file reads the NodeState of a chain node that runs in a Deployment.
 
 // deployment is the Deployment of one node.
 type deployment struct {
@@ -75,8 +75,11 @@ func listDeployments(ctx context.Context, clients *kube.Clients, order roster.La
 	})
 }
 
-// addDeployments completes the states of those selected nodes that run in Deployments.
-func (w commonWorkloads) addDeployments(ctx context.Context, states *NodeStates, deployments map[string]*appsv1.Deployment, selected *podSelection) (err error) {
+// addDeployments completes the states of the nodes in selected that run in Deployments. selected already holds their
+// pods.
+func (w commonWorkloads) addDeployments(
+	ctx context.Context, states *NodeStates, deployments map[string]*appsv1.Deployment, selected *podSelection,
+) (err error) {
 	for _, ordinal := range selected.nodes {
 		owner := states.Layout.Workload(ordinal)
 		switch d := deployments[owner.Name]; {
@@ -138,8 +141,9 @@ func (w deployment) nodeState(ctx context.Context, order roster.Layout, object *
 	state.IsOutdated = state.PodRevision != state.TemplateRevision
 	// After a template change, the Deployment and ReplicaSet controllers take a moment to delete the pod. Meanwhile the
 	// pod must count as being replaced.
-	replaced := state.PodRevision != state.CurrentRevision || template.Annotations[RestartAnnotation] != object.Spec.Template.Annotations[RestartAnnotation]
-	state.HasUnobservedChange = replaced && state.RestartBlocker == nil && state.Pod.DeletionTimestamp == nil
+	awaitsReplacement := state.PodRevision != state.CurrentRevision ||
+		template.Annotations[RestartAnnotation] != object.Spec.Template.Annotations[RestartAnnotation]
+	state.HasUnobservedChange = awaitsReplacement && state.RestartBlocker == nil && state.Pod.DeletionTimestamp == nil
 	if i := slices.IndexFunc(pods, func(pod *corev1.Pod) bool { return pod != state.Pod }); i >= 0 && state.RestartBlocker == nil {
 		state.RestartBlocker = fault.New(fault.Refused, "Deployment %s still has a second pod, %s, for which the new pod would wait",
 			object.Name, pods[i].Name).
@@ -167,7 +171,7 @@ func (w deployment) templateOf(ctx context.Context, pod *corev1.Pod) (corev1.Pod
 // an edit of the template stops the only pod, and starts its replacement only afterwards.
 func restartBlockerOf(object *appsv1.Deployment) *fault.Error {
 	switch owner := controllerOf(object); {
-	case owner != "": // if the owner restored the old template, a second pod would start beside the terminating pod
+	case owner != "": // if that controller restored the old template, a second pod would start beside the terminating pod
 		return fault.New(fault.Refused, "%s controls Deployment %s, and could revert its restart", owner, object.Name).
 			WithAdvice("restart the node through %s, and then run: %s", owner, remedy.Verify())
 	case object.DeletionTimestamp != nil:

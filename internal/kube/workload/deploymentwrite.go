@@ -40,9 +40,9 @@ func hasLastingPod(state NodeState) bool {
 	return state.Pod != nil && state.Pod.DeletionTimestamp == nil && !state.HasUnobservedChange
 }
 
-// apply stores an update in StagedAnnotation, and returns the resulting revision. It writes the pod template directly
-// if that restarts no pod. That is the case if the Deployment is scaled to zero, or if the strategy is PinTemplate and
-// the pod is already gone or being replaced.
+// apply stores an update in StagedAnnotation, and returns the resulting revision. If an edit of the pod template would
+// restart no pod, apply edits the template instead. That is the case if the Deployment is scaled to zero, or if the
+// strategy is PinTemplate and the pod is already gone or being replaced.
 func (w deployment) apply(ctx context.Context, plan Update, auth WriteAuth) (revision string, err error) {
 	err = w.write(ctx, "update", auth, time.Time{}, func(object *appsv1.Deployment, state NodeState) (deploymentWrite, error) {
 		template, err := w.updatedTemplate(ctx, object, plan)
@@ -75,15 +75,16 @@ func (w deployment) updatedTemplate(ctx context.Context, object *appsv1.Deployme
 	return view.Spec.Template, nil
 }
 
-// recreate replaces a pod, and returns once that pod is terminating. If the pod was already replaced, the new pod is
-// restarted only if it lacks the requested revision. That can happen because Kubernetes does not know about the change
-// in StagedAnnotation.
+// recreate replaces a pod, and returns once that pod is terminating. If Kubernetes has already replaced the pod, the
+// new pod is restarted only if it lacks the requested revision. That can happen if the change is still in
+// StagedAnnotation, which Kubernetes ignores.
 func (w deployment) recreate(ctx context.Context, replacement Replacement, auth WriteAuth) error {
 	if err := replacement.recheck(ctx); err != nil {
 		return err
 	}
 	err := w.write(ctx, "restart", auth, replacement.Deadline, func(d *appsv1.Deployment, u NodeState) (deploymentWrite, error) {
 		switch change, _ := stagedChangeOf(d); {
+		// CurrentRevision is the Deployment's actual template, and TemplateRevision includes the staged change.
 		case replacement.Revision == u.CurrentRevision && (!hasLastingPod(u) || u.Pod.UID != replacement.Pod.UID):
 			return deploymentWrite{}, nil
 		case replacement.Revision == u.CurrentRevision:
@@ -125,8 +126,8 @@ func (w deployment) scale(ctx context.Context, replicas int, auth WriteAuth) err
 	})
 }
 
-// write sends the patch that decide returns, with the run's fencing token. It fails if a nonzero deadline has passed.
-// Afterwards it removes Rollcall as the field manager of the template.
+// write sends the patch that decide returns, with the fencing token of the network's lock (see WriteAuth). It fails if
+// a nonzero deadline has passed. Afterwards it removes Rollcall as the field manager of the template.
 func (w deployment) write(
 	ctx context.Context, verb string, auth WriteAuth, deadline time.Time, decide func(*appsv1.Deployment, NodeState) (deploymentWrite, error),
 ) error {
@@ -140,7 +141,8 @@ func (w deployment) write(
 		if err != nil || edit == (deploymentWrite{}) {
 			return nil, nil, err
 		}
-		// The patch applies only to this resource version, so the strategy cannot change in between.
+		// The patch applies only to this resource version, so the Deployment cannot become unsafe to restart between
+		// this check and the write.
 		if blocker := restartBlockerOf(object); blocker != nil && edit.restart && (state.ExpectsPod || state.Pod != nil) {
 			return nil, nil, blocker
 		}
@@ -163,7 +165,7 @@ func (e deploymentWrite) patch(restartID string) (spec map[string]any, annotatio
 	if e.stagedChange != nil {
 		var value []byte
 		switch {
-		case e.stagedChange.FromRevision == "": // there is no change, so the empty value removes the annotation
+		case e.stagedChange.FromRevision == "": // no change is staged; value stays empty, which removes the annotation
 		case e.restart:
 			err = utiljson.Unmarshal(e.stagedChange.Patch, &template)
 		default:

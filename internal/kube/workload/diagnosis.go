@@ -17,7 +17,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube"
 )
 
-// Persistence classifies whether a pod's startup problem can resolve without intervention.
+// Persistence classifies how long a problem lasts: whether a pod's startup problem can resolve without intervention.
 type Persistence int
 
 // The values of Persistence.
@@ -103,7 +103,8 @@ func diagnoseContainer(status corev1.ContainerStatus) (reason, message string, p
 	case "RegistryUnavailable", "ImageInspectError":
 		return waiting.Reason, message, ProblemTemporary
 	case "ImagePullBackOff":
-		// Before Kubernetes 1.32, only ErrImagePull has the cause. The two reasons alternate.
+		// The kubelet alternates between ErrImagePull and ImagePullBackOff. Before Kubernetes 1.32, only the message of
+		// ErrImagePull has the cause.
 		if bareBackOff.MatchString(waiting.Message) {
 			return waiting.Reason, message, ProblemUnknown
 		}
@@ -151,8 +152,8 @@ func IsBeingCreated(pod *corev1.Pod) bool {
 	})
 }
 
-// DiagnoseFromEvents returns why a pod is stuck while IsBeingCreated is true. The kubelet and the attach-detach
-// controller report the cause only in events, so the result is empty without permission to list events.
+// DiagnoseFromEvents returns why a pod for which IsBeingCreated is true does not start. The kubelet and the
+// attach-detach controller report the cause only in events, so the result is empty without permission to list events.
 func DiagnoseFromEvents(ctx context.Context, clients *kube.Clients, pod *corev1.Pod) Diagnosis {
 	warnings := fields.AndSelectors(
 		fields.Set{"regarding.uid": string(pod.UID), "type": corev1.EventTypeWarning}.AsSelector(),

@@ -11,7 +11,7 @@ import (
 type containerExit struct {
 	*corev1.ContainerStateTerminated
 	container     string
-	fromLastState bool // it is in the container's lastState
+	fromLastState bool // the termination comes from the container's lastState, and not from its state
 	stillDown     bool // the container has not started again
 }
 
@@ -23,8 +23,8 @@ func exitOf(pod *corev1.Pod, status corev1.ContainerStatus, isInitContainer bool
 	}
 	if terminated := status.LastTerminationState.Terminated; terminated != nil {
 		return &containerExit{
-			ContainerStateTerminated: terminated, container: status.Name, fromLastState: true, stillDown: status.State.Running == nil &&
-				status.State.Terminated == nil,
+			ContainerStateTerminated: terminated, container: status.Name, fromLastState: true,
+			stillDown: status.State.Running == nil && status.State.Terminated == nil,
 		}
 	}
 	return nil

@@ -17,7 +17,7 @@ import (
 const MaxExplainedPods = 4
 
 const (
-	// exitRelevance is how long after an exit that exit is still reported, if the container is running again.
+	// exitRelevance is the age up to which an exit is reported although the container is running again.
 	exitRelevance = 2 * time.Minute
 	// minLogReadInterval is the least time between two reads of a log.
 	minLogReadInterval = 10 * time.Second
@@ -37,7 +37,7 @@ type Explainer struct {
 // explanation is the cached result for one pod.
 type explanation struct {
 	Failure
-	subject                 string // identifies the pod and its exit; the result is discarded when it changes
+	subject                 string // identifies the pod and its exit; a different subject discards the cached result
 	firstSeenAt, nextReadAt time.Time
 	isFinal                 bool // reading the log again would add nothing
 }
@@ -49,7 +49,7 @@ func (x *Explainer) Explain(ctx context.Context, pods []*corev1.Pod, now time.Ti
 	for _, p := range pods {
 		switch diagnosis := Diagnose(p); {
 		case p == nil || p.DeletionTimestamp != nil || IsKubernetesNodeLost(p):
-		case diagnosis.Text != "" && diagnosis.CrashingContainer == "": // Kubernetes has a reason that is newer than any exit
+		case diagnosis.Text != "" && diagnosis.CrashingContainer == "": // the status shows a newer problem than any exit, such as a failed pull
 		case ExitedSince(p, now.Add(-exitRelevance)):
 			exited = append(exited, p)
 		case isNodeContainerRunning(p):

@@ -24,7 +24,8 @@ import (
 // This file explains why the API server refuses to create a chain node's pod, for example because of a quota or an
 // admission policy.
 
-// eventSuppression is how long a controller may drop the events of an object after it has sent many of them.
+// eventSuppression is how long a controller may drop the events of an object after it has sent many of them, because
+// client-go limits the rate of events.
 const eventSuppression = 5 * time.Minute
 
 // NodesMissingPods returns the given nodes that have no pod, although their controllers should have created the pod.
@@ -37,7 +38,7 @@ func (u *NodeStates) NodesMissingPods(nodes roster.Ordinals) roster.Ordinals {
 }
 
 // CreateFailures returns, by ordinal, the controllers' FailedCreate messages for the first MaxExplainedPods missing
-// pods. It omits a cause that cannot be read.
+// pods. It omits a pod whose message cannot be read.
 func CreateFailures(ctx context.Context, clients *kube.Clients, states *NodeStates, nodes roster.Ordinals) map[int]Failure {
 	found, absent := map[int]Failure{}, states.NodesMissingPods(nodes)
 	for _, ordinal := range absent[:min(len(absent), MaxExplainedPods)] {
@@ -66,8 +67,8 @@ func failedCreateMessage(ctx context.Context, c *kube.Clients, order roster.Layo
 	if i := slices.IndexFunc(events.Items, func(e eventsv1.Event) bool { return strings.Contains(e.Note, " "+order.PodName(node)+" ") }); i >= 0 {
 		return events.Items[i].Note
 	}
-	// The controller stops at the first pod that fails, and this pod's own event may have been dropped. So use a recent
-	// event about another pod.
+	// The controller stops at the first pod that fails, so it may not have tried to create this pod. This pod's event
+	// may also have been dropped. So use a recent event about another pod.
 	if len(events.Items) > 0 && time.Since(lastObserved(events.Items[0])) < eventSuppression {
 		return events.Items[0].Note
 	}
@@ -97,8 +98,8 @@ func CreateFailureAdvice(refusal string) remedy.Advice {
 }
 
 // DryRunReplacementPod checks by a dry run that the API server would admit the replacement of a chain node's pod. The
-// replacement is built from template, with the name and the owner of the current pod. A nonempty image replaces the
-// chain node's image. It returns the API server's error unchanged.
+// replacement is built from the pod template that is passed as template, with the name and the owner of the current
+// pod. A nonempty image replaces the chain node's image. It returns the API server's error unchanged.
 func DryRunReplacementPod(ctx context.Context, clients *kube.Clients, states *NodeStates, node int, template *corev1.Pod, image string) error {
 	state, pod := states.ByOrdinal[node], WithImage(template, image)
 	if w := states.Layout.Workload(node); w.Kind == roster.StatefulSet {

@@ -28,11 +28,15 @@ type FailureKind string
 
 // The kinds of failures.
 const (
-	FailureExit   FailureKind = "Exited"
+	// FailureExit is an exit for which no more specific kind applies.
+	FailureExit FailureKind = "Exited"
+	// FailureMemory means that the container was killed for lack of memory.
 	FailureMemory FailureKind = "OOMKilled"
-	FailureProbe  FailureKind = "ProbeFailed"
-	FailureDisk   FailureKind = "DiskFull"
-	// FailureCreate is the API server's refusal of the pod or its claim.
+	// FailureProbe means that the kubelet has killed the container after a failed liveness or startup probe.
+	FailureProbe FailureKind = "ProbeFailed"
+	// FailureDisk means that the container's output reports a full disk.
+	FailureDisk FailureKind = "DiskFull"
+	// FailureCreate means that the API server has refused to create the pod or its PersistentVolumeClaim.
 	FailureCreate FailureKind = "FailedCreate"
 )
 
@@ -102,7 +106,8 @@ func ExitFailure(ctx context.Context, clients *kube.Clients, pod *corev1.Pod) Fa
 	cause := nodelog.CrashCause(output)
 	exitText := fmt.Sprintf("%s exited %d", failure.Text, lastExit.ExitCode)
 	switch line, path := nodelog.FindFullDiskError(output); {
-	// A full disk takes precedence over a failed probe, which it also causes.
+	// A full disk also makes probes fail, so it takes precedence over a failed probe. It does not take precedence over
+	// a more specific cause in the log, such as a missing upgrade.
 	case line != "" && nodelog.Parse(cause).Kind <= nodelog.StateSyncFailure:
 		failure.Kind, failure.Text = FailureDisk, exitText+" with a full disk"+describeVolumeAt(ctx, clients, pod, lastExit.container, path)+": "+line
 	case probeText != "":
@@ -197,8 +202,10 @@ func describeProbeKill(ctx context.Context, clients *kube.Clients, pod *corev1.P
 	}
 	probe := killedByProbe.FindStringSubmatch(events[i].Note)[1]
 	text := "was killed after a failed " + probe + " probe"
+	// An event from before the container's start is about an earlier instance of the container.
 	if !lastObserved(events[i]).After(lastExit.StartedAt.Time) {
-		// The kubelet drops most events of a pod after the first 25, so a long crash loop has only old events.
+		// The kubelet drops most events of a pod after the first 25, so a long crash loop has only old events. Report
+		// the old event only if the latest exit code also suggests a stop by the kubelet.
 		if !slices.Contains(stopCodes, lastExit.ExitCode) {
 			return ""
 		}
@@ -239,7 +246,7 @@ func describeMemoryLimit(ctx context.Context, clients *kube.Clients, pod *corev1
 	return fmt.Sprintf(" (memory limit %s)", spec.Resources.Limits.Memory())
 }
 
-// describeVolumeAt returns the volume that holds a container's file in parentheses; empty if it is unknown.
+// describeVolumeAt returns, in parentheses, the volume that holds a container's file; empty if it is unknown.
 func describeVolumeAt(ctx context.Context, clients *kube.Clients, pod *corev1.Pod, name, path string) string {
 	spec, volumes := readContainerSpec(ctx, clients, pod, name)
 	if spec == nil || path == "" {

@@ -15,14 +15,15 @@ import (
 )
 
 // When a validator's consensus key moves to another signer, the old pod must never start again, or the key would
-// double-sign. This file fences the old StatefulSet: it scales it to zero, and adds a scheduling gate to its pod
-// template.
+// double-sign. This file fences the old StatefulSet, which means scaling it to zero and adding a scheduling gate to its
+// pod template.
 
 // KeyMovedGate is the scheduling gate that keeps a StatefulSet's pod from starting after its consensus key has moved.
 //
-// Scaling to zero is not enough, because Helm or a GitOpsState tool may restore the replicas and the Secret. Such a tool
-// keeps the gate, because client-side and server-side apply both merge the list of gates by name. A partition does not
-// bypass the gate either: at zero replicas, the template becomes the current revision.
+// Scaling to zero is not enough, because Helm or a GitOps tool may restore the replicas and the Secret. Such a tool
+// keeps the gate, because client-side and server-side apply both merge the list of gates by name. A pod below the
+// partition, which is created from status.currentRevision, gets the gate too: at zero replicas, the controller makes
+// the gated template the current revision.
 const KeyMovedGate = "rollcall.dev/key-moved"
 
 // HasFence reports whether a StatefulSet's pod template has KeyMovedGate.
@@ -75,6 +76,7 @@ func Unfence(ctx context.Context, clients *kube.Clients, name string, auth Write
 	})
 }
 
+// scaleToZeroPatch returns a patch that scales a StatefulSet to zero, and merges gate into its scheduling gates.
 func scaleToZeroPatch(gate map[string]string) (spec map[string]any, annotations map[string]string) {
 	template := map[string]any{"spec": map[string]any{"schedulingGates": []any{gate}}}
 	return map[string]any{"replicas": 0, "template": template}, map[string]string{LastReplicasAnnotation: "0"}

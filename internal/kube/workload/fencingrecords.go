@@ -28,12 +28,12 @@ func fencingRecordOf(object metav1.Object) FencingRecord {
 	return FencingRecord{Token: token, Network: object.GetAnnotations()[NetworkAnnotation]}
 }
 
-// FencingRecords returns the record of each existing workload. It omits the workloads of a remote cluster that cannot
-// be read. That is safe, because every write checks the workload's token again.
+// FencingRecords returns the record of each existing workload. A Kubernetes operator's pod always gets the zero record.
+// The result omits the workloads of a remote cluster that cannot be read. That is safe, because every write checks the
+// workload's token again.
 func FencingRecords(ctx context.Context, clients *kube.Clients, order roster.Layout) (map[roster.Workload]FencingRecord, error) {
 	clusters := order.Clusters()
-	found, errs := inEachCluster(clusters, func(cluster string) (map[roster.Workload]FencingRecord,
-		error) {
+	found, errs := inEachCluster(clusters, func(cluster string) (map[roster.Workload]FencingRecord, error) {
 		return fencingRecordsIn(ctx, clients.ForCluster(cluster), order)
 	})
 	records := map[roster.Workload]FencingRecord{}
@@ -71,9 +71,11 @@ func existingSets(ctx context.Context, clients *kube.Clients, order roster.Layou
 	if order.HasNamedValidators() || len(order.AuxiliaryNodes()) > 0 {
 		return listSets(ctx, clients)
 	}
+	// All nodes run in one StatefulSet, so the name pattern is simply its name.
 	s, err := clients.Kube.AppsV1().StatefulSets(clients.Namespace).Get(ctx, order.StatefulSetPattern(), metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
 		return map[string]*appsv1.StatefulSet{}, nil
 	}
-	return map[string]*appsv1.StatefulSet{order.StatefulSetPattern(): s}, kube.WrapAPIError(err, "get", "statefulsets.apps", clients.Namespace, order.StatefulSetPattern())
+	return map[string]*appsv1.StatefulSet{order.StatefulSetPattern(): s},
+		kube.WrapAPIError(err, "get", "statefulsets.apps", clients.Namespace, order.StatefulSetPattern())
 }

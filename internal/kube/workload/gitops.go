@@ -18,10 +18,11 @@ import (
 // policy gitops-guard reads them to reject unsafe changes by those tools, and the tools' health checks read them too.
 
 const (
-	// HoldAnnotation keeps the GitOpsState tool from changing the spec. Rollcall sets it in the same patch as the change
-	// that it protects.
+	// HoldAnnotation makes the admission policy reject the GitOps tool's changes of the spec. Rollcall sets it in the
+	// same patch as the change that it protects.
 	HoldAnnotation = "rollcall.dev/hold"
 
+	// These annotations store the fields ScaledBy, OutdatedImages and ReportedRevision of GitOpsAnnotations.
 	scaledByAnnotation = "rollcall.dev/scaled-by"
 	outdatedAnnotation = "rollcall.dev/outdated-images"
 	reportedAnnotation = "rollcall.dev/reported-revision"
@@ -31,21 +32,21 @@ const (
 	plainHold = "true"
 )
 
-// GitOpsAnnotations are the values of Rollcall's GitOpsState annotations on a StatefulSet.
+// GitOpsAnnotations are the values of Rollcall's GitOps annotations on a StatefulSet.
 type GitOpsAnnotations struct {
-	// Hold is the value of HoldAnnotation; empty if the GitOpsState tool may change the spec.
+	// Hold is the value of HoldAnnotation; empty if the GitOps tool may change the spec.
 	Hold string
 	// ScaledBy is the name of the ValidatorNetwork whose validator count determines the replicas.
 	ScaledBy string
 	// OutdatedImages lists the images from before the last chain upgrade, separated by commas. They must not return to
 	// the pod template.
 	OutdatedImages string
-	// ReportedRevision is a pending revision that Rollcall will not deploy automatically. The network's conditions have
-	// the reason.
+	// ReportedRevision is the revision of a pod template that Rollcall has seen, but will not deploy automatically. The
+	// network's conditions report the reason.
 	ReportedRevision string
 }
 
-// RolledBackRevision returns the revision that the GitOpsState tool had applied before Rollcall rolled it back; empty
+// RolledBackRevision returns the revision that the GitOps tool had applied before Rollcall rolled it back; empty
 // if there was no rollback.
 func (m GitOpsAnnotations) RolledBackRevision() string {
 	if m.Hold == plainHold {
@@ -59,7 +60,7 @@ type GitOpsState struct {
 	Tool      string
 	AppliedAt time.Time
 	// HasToken is true once the StatefulSet has TokenAnnotation, by which the admission policy and the health checks
-	// recognize it.
+	// recognize the StatefulSets that Rollcall manages. Token is the annotation's value.
 	HasToken bool
 	Token    int64
 	GitOpsAnnotations
@@ -73,8 +74,9 @@ func (g GitOpsState) HasAnnotations(m GitOpsAnnotations) bool {
 
 func gitOpsOf(set *appsv1.StatefulSet) GitOpsState {
 	tool, annotations := fieldmanager.GitOpsTool(set), set.Annotations
-	// A managedFields entry remains after a tool has stopped managing an object, so Flux must also have its tracking
-	// label. That cannot be required of Argo CD, which can be configured to track objects by any label.
+	// A managedFields entry remains after a tool has stopped managing an object, so an object counts as applied by Flux
+	// only if it also has Flux's tracking label. No such label can be required for Argo CD, which can be configured to
+	// track objects by any label.
 	tracked := tool == "Argo CD" || fieldmanager.GitOpsTool(&metav1.ObjectMeta{Labels: set.Labels}) != ""
 	if !tracked || controllerOf(set) != "" || SourceWorkload(set).Kind != roster.StatefulSet {
 		return GitOpsState{}
@@ -87,7 +89,7 @@ func gitOpsOf(set *appsv1.StatefulSet) GitOpsState {
 		Token: fencingRecordOf(set).Token, GitOpsAnnotations: current}
 }
 
-// withHold adds HoldAnnotation to the annotations of a write, if a GitOpsState tool applies the StatefulSet.
+// withHold adds HoldAnnotation to the annotations of a write, if a GitOps tool applies the StatefulSet.
 // rolledBackRevision is the revision that the write rolls back, or empty.
 func withHold(annotations map[string]string, set *appsv1.StatefulSet, rolledBackRevision string) map[string]string {
 	if gitOpsOf(set).Tool == "" {
@@ -98,11 +100,12 @@ func withHold(annotations map[string]string, set *appsv1.StatefulSet, rolledBack
 	return result
 }
 
-// SetGitOpsAnnotations replaces Rollcall's GitOpsState annotations on a StatefulSet.
+// SetGitOpsAnnotations replaces Rollcall's GitOps annotations on a StatefulSet.
 func SetGitOpsAnnotations(ctx context.Context, clients *kube.Clients, name string, values GitOpsAnnotations, auth WriteAuth) error {
 	_, err := (&statefulSet{clients, name}).change(ctx, "annotate", auth, func(*appsv1.StatefulSet) (map[string]any, map[string]string) {
 		return map[string]any{}, map[string]string{
-			HoldAnnotation: values.Hold, scaledByAnnotation: values.ScaledBy, outdatedAnnotation: values.OutdatedImages, reportedAnnotation: values.ReportedRevision,
+			HoldAnnotation: values.Hold, scaledByAnnotation: values.ScaledBy,
+			outdatedAnnotation: values.OutdatedImages, reportedAnnotation: values.ReportedRevision,
 		}
 	})
 	return err

@@ -17,9 +17,9 @@ import (
 // through an environment variable: either the fixed variable of its wrapper rollcall-node, or the chain binary's own
 // variable.
 
-// haltMarkerVariable is set for a node without rollcall-node. Its value is the name of the chain binary's variable that
-// Rollcall has set. The marker distinguishes that variable from a user's variable, and lets Rollcall remove the
-// variable without querying a node for its name.
+// haltMarkerVariable is set for a node without rollcall-node. Its value is the name of the variable that holds the halt
+// height, as in ROLLCALL_HALT_VARIABLE=SIMD_HALT_HEIGHT. The marker shows that Rollcall, and not a user, has set the
+// named variable. It also lets Rollcall remove that variable without asking a running node for the variable's name.
 const haltMarkerVariable = "ROLLCALL_HALT_VARIABLE"
 
 func envValue(container corev1.Container, name string) string {
@@ -35,8 +35,8 @@ func HaltVariable(container corev1.Container) string { return envValue(container
 
 // HaltHeight returns the halt height that Rollcall has set in a container; 0 if there is none.
 func HaltHeight(container corev1.Container) int64 {
-	height, _ := strconv.ParseInt(envValue(container,
-		cmp.Or(HaltVariable(container), nodeapi.HaltHeightVariable)), 10, 64) // Rollcall writes only numbers
+	variable := cmp.Or(HaltVariable(container), nodeapi.HaltHeightVariable)
+	height, _ := strconv.ParseInt(envValue(container, variable), 10, 64) // Rollcall writes only numbers
 	return height
 }
 
@@ -71,7 +71,7 @@ func (p Update) changesHaltHeight(node corev1.Container) bool {
 	return p.HaltHeight != nil && (*p.HaltHeight != HaltHeight(node) || p.HaltVariable != HaltVariable(node))
 }
 
-// haltPatch returns the strategic merge patch of a container's environment for a plan's halt height.
+// haltPatch returns the strategic merge patch of a container's environment for an update's halt height.
 func haltPatch(node corev1.Container, plan Update) []any {
 	env := withHaltHeight(nil, node, plan)
 	for _, old := range haltVariables(node) {

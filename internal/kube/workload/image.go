@@ -19,13 +19,14 @@ const (
 	rpcPort, p2pPort = 26657, 26656
 )
 
-// nodeContainer returns the container that runs the chain node. That is kubectl's default container if the annotation
-// names it, or else a container with a CometBFT port, or else the first container. The position is the last resort,
-// because a strategic merge patch puts a new sidecar first.
+// nodeContainer returns the container that runs the chain node. That is kubectl's default container if
+// defaultContainerAnnotation names one, or else a container with a CometBFT port, or else the first container. The
+// position is the last resort, because a strategic merge patch puts a new sidecar first.
 func nodeContainer(annotations map[string]string, all []corev1.Container) corev1.Container {
 	if len(all) == 0 {
 		return corev1.Container{}
 	}
+	// Tests can disable the search below. A sidecar in first position is then mistaken for the chain node.
 	if control.Disabled("node-container") {
 		return all[0]
 	}
@@ -54,14 +55,15 @@ func NodeContainer(pod *corev1.Pod) corev1.Container {
 	if pod.Annotations[defaultContainerAnnotation] == "" || !defaultIsInjected(pod) {
 		return marked
 	}
-	// The annotation was injected, so prefer a container with a CometBFT port. Otherwise use the marked container:
-	// Istio marks the template's first container, and may put its own proxy before that container.
+	// An admission webhook has added the annotation, so it may name the wrong container. Prefer a container with a
+	// CometBFT port. If there is none, use the marked container rather than the first: Istio marks the template's first
+	// container, and may put its own proxy before that container.
 	return nodeContainer(nil, append([]corev1.Container{marked}, pod.Spec.Containers...))
 }
 
-// defaultIsInjected reports whether a pod's default-container annotation was added by an admission webhook. In
-// managedFields, the pod's creator then does not own the annotation. The creator is recognized as the owner of the
-// immutable restartPolicy.
+// defaultIsInjected reports whether a pod's default-container annotation was added by an admission webhook. That is the
+// case if the managedFields entry of the pod's creator does not list the annotation. The creator's entry is the one
+// that lists the immutable field restartPolicy.
 func defaultIsInjected(pod *corev1.Pod) bool {
 	return slices.ContainsFunc(pod.ManagedFields, func(e metav1.ManagedFieldsEntry) bool {
 		owns := func(field string) bool { return bytes.Contains(e.FieldsV1.GetRawBytes(), []byte(`"f:`+field+`"`)) }
@@ -88,8 +90,8 @@ func ImageID(pod *corev1.Pod) string {
 	return strings.TrimPrefix(NodeContainerStatus(pod).ImageID, "docker-pullable://")
 }
 
-// WithImage returns a copy of a pod in which an image replaces that of the chain node, in every container.
-// An empty image changes nothing.
+// WithImage returns a copy of a pod in which image replaces the chain node's image, in every container that uses it. An
+// empty image changes nothing.
 func WithImage(p *corev1.Pod, image string) *corev1.Pod {
 	pod, previous := p.DeepCopy(), NodeContainer(p).Image
 	for _, containers := range [][]corev1.Container{pod.Spec.InitContainers, pod.Spec.Containers} {

@@ -12,8 +12,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube"
 )
 
-// perPage bounds the memory of a list. Decoding a page takes about 50 KiB for each pod, most of it
-// for specifications that are then discarded.
+// perPage is the page size of list requests, which bounds their memory. Decoding a page takes about 50 KiB for each
+// pod, most of it for specifications that are then discarded.
 const perPage = 40
 
 // forEachPage reads a paginated list. list reads one page, and returns its continue token.
@@ -43,8 +43,9 @@ func eachPod(ctx context.Context, clients *kube.Clients, selector string, visit 
 			if defaultContainer := p.Annotations[defaultContainerAnnotation]; defaultContainer != "" &&
 				defaultContainer != p.Spec.Containers[0].Name {
 				p.Annotations = maps.Clone(p.Annotations)
-				// The annotation was injected and names the wrong container. Remove it, because the managed fields that
-				// showed the injection were dropped above.
+				// trimPodSpec has put the chain node's container first, so this annotation names another container: a
+				// webhook has injected it. Remove it. The managed fields that showed the injection were dropped above,
+				// so NodeContainer would otherwise trust the annotation.
 				delete(p.Annotations, defaultContainerAnnotation)
 			}
 			if reflect.DeepEqual(p.Spec.Containers, previous) {

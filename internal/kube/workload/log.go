@@ -32,8 +32,8 @@ func LogHead(ctx context.Context, clients *kube.Clients, pod *corev1.Pod) (strin
 	return readLog(ctx, clients, pod, nil)
 }
 
-// LogTail returns the end of the node container's log. For a container in CrashLoopBackOff the
-// kubelet serves the log of its last run.
+// LogTail returns the end of the node container's log. For a container in CrashLoopBackOff the kubelet serves the log
+// of its previous instance.
 func LogTail(ctx context.Context, clients *kube.Clients, pod *corev1.Pod) (string, error) {
 	return readLog(ctx, clients, pod, new(tailLines))
 }

@@ -8,8 +8,8 @@ import (
 
 // IsKubernetesNodeLost reports whether Kubernetes has lost contact with the Kubernetes node of a pod that was ready.
 //
-// It infers that from the pod's conditions, and so needs no permission to read Nodes. For a lost node, the node
-// lifecycle controller sets only Ready to false, without a reason. A working kubelet also sets ContainersReady to
+// It infers that from the pod's conditions, and so needs no permission to read Nodes. If a Kubernetes node is lost, the
+// node lifecycle controller sets only Ready to false, without a reason. A working kubelet also sets ContainersReady to
 // false, or states a reason.
 func IsKubernetesNodeLost(pod *corev1.Pod) bool {
 	ready := ReadyCondition(pod)

@@ -18,11 +18,13 @@ import (
 
 // releaseOwnership removes Rollcall as a field manager of the update strategy and the pod template. A server-side apply
 // that changes them, such as Helm 4's, would otherwise fail with a conflict. If rolledBack is true, Rollcall has
-// restored an earlier template, and the GitOpsState tool becomes the manager of that template.
+// restored an earlier template, and the GitOps tool becomes the manager of that template.
 func (w *statefulSet) releaseOwnership(ctx context.Context, set *appsv1.StatefulSet, rolledBack bool, auth WriteAuth) error {
 	return w.object().setManagers(ctx, set, auth, func(set *appsv1.StatefulSet) ([]metav1.ManagedFieldsEntry, bool) {
 		if usesOnDelete(set) && set.Annotations[OnDeleteAnnotation] == "" && onDeleteReasonOf(set) != "" {
-			return nil, false // without the annotation, only the ownership shows that Rollcall has set this OnDelete
+			// Rollcall has set this OnDelete, but OnDeleteAnnotation is missing. Its managedFields entry is then the
+			// only evidence that the user did not choose OnDelete, so keep the entry.
+			return nil, false
 		}
 		fields := set.ManagedFields
 		if rolledBack {

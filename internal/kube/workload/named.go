@@ -17,8 +17,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// namedWorkloads implements Workloads for a network whose validators have names and separate workloads. Another tool
-// creates and stops those workloads, unless spec.workload.template is set.
+// namedWorkloads implements Workloads for a network whose validators have names and separate workloads. If
+// spec.workload.template is set, Rollcall creates and scales those workloads. Otherwise another tool does.
 type namedWorkloads struct {
 	commonWorkloads
 	clients    *kube.Clients
@@ -45,8 +45,9 @@ func (w *namedWorkloads) List(ctx context.Context) (*NodeStates, error) {
 	if err := w.images.restore(ctx, w.clients, u); err != nil {
 		return nil, err
 	}
-	// If the network spans several clusters and none of its workloads is here, they probably run in another cluster.
-	// Reporting them as absent would corrupt the network's status, which all clusters share.
+	// If the network spans several clusters and none of its workloads exists in the cluster of this process, they
+	// probably run in another cluster. Reporting them as absent would corrupt the network's status, which all clusters
+	// share.
 	exists := func(ordinal int) bool {
 		return u.ByOrdinal[ordinal].Pod != nil || len(u.ByOrdinal[ordinal].TemplateImages) > 0
 	}
@@ -69,7 +70,7 @@ func listSets(ctx context.Context, clients *kube.Clients) (map[string]*appsv1.St
 			s := &l.Items[i]
 			s.Spec.Template = corev1.PodTemplateSpec{Spec: corev1.PodSpec{Containers: []corev1.Container{templateNodeContainer(s)}}}
 			// Drop managedFields to save memory, unless they are needed to find who chose OnDelete, or when a
-			// GitOpsState tool last wrote.
+			// GitOps tool last wrote.
 			if !usesOnDelete(s) && fieldmanager.GitOpsTool(s) == "" {
 				s.ManagedFields = nil
 			}
@@ -128,8 +129,9 @@ func (w *namedWorkloads) set(name string) *statefulSet {
 	return &statefulSet{clients: w.clients, name: name}
 }
 
-// forEachChange calls apply for each StatefulSet that differs from the desired state. It passes the desired replicas
-// and, if the StatefulSet does not exist, the copy to create. It returns all errors joined.
+// forEachChange calls apply for each StatefulSet that differs from the desired state, which is one replica for the
+// validators in desired and none for the others. It passes the desired replicas and, if the StatefulSet does not exist,
+// the copy to create. It returns all errors joined.
 func (w *namedWorkloads) forEachChange(
 	ctx context.Context, desired roster.Ordinals, apply func(name string, replicas int, toCreate *appsv1.StatefulSet) error,
 ) error {

@@ -17,6 +17,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
+// conflictRetries limits how often a write is retried after a conflict or a brief failure.
 const conflictRetries = 8
 
 // fencedObject writes one StatefulSet or Deployment. Each write checks and records the run's fencing token: a number
@@ -51,6 +52,8 @@ func (w fencedObject[T]) change(
 		}
 		result = zero
 		if spec == nil {
+			// Nothing is left to write. If an earlier patch had an unknown outcome, it has probably succeeded, so
+			// report the object as updated.
 			if mayHaveApplied {
 				result = current
 			}

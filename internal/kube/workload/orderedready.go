@@ -18,9 +18,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// Under podManagementPolicy OrderedReady, the StatefulSet controller creates a pod only when all lower pods are ready.
-// That can block a halted chain, where a pod may become ready only once the other pods run. It also makes slow starts
-// add up.
+// Under podManagementPolicy OrderedReady, the StatefulSet controller creates a pod only when all pods with lower
+// ordinals are ready. That can block a halted chain, where a pod may become ready only once the other pods run. The
+// pods also start one after another, so their startup times add up.
 //
 // The policy is immutable, so Rollcall creates the blocked pods itself. The controller adopts any pod with the right
 // name and owner, and the API server keeps the name unique.
@@ -61,7 +61,8 @@ func (u *NodeStates) IsScaleDownBlocked(ordinal int) bool {
 // CreateBlockedPods creates the pods of NodeStates.BlockedByOrderedReady, with the revisions that the controller would
 // use.
 func CreateBlockedPods(ctx context.Context, clients *kube.Clients, states *NodeStates, auth WriteAuth) error {
-	for _, ordinal := range states.Layout.NamedNodes() { // nodes outside the main StatefulSet may share another StatefulSet
+	// A node outside the validators' shared StatefulSet may be in another StatefulSet that has several replicas.
+	for _, ordinal := range states.Layout.NamedNodes() {
 		if state := states.ByOrdinal[ordinal]; state.ExpectsPod && state.Pod == nil && states.SharesStatefulSet(ordinal) {
 			if err := (&statefulSet{clients.ForCluster(state.Cluster), states.Layout.StatefulSetName(ordinal)}).createBlockedPods(ctx, auth); err != nil {
 				return err
@@ -100,14 +101,15 @@ func (w *statefulSet) createBlockedPods(ctx context.Context, auth WriteAuth) err
 	return CreateBlockedPods(ctx, w.clients, u, auth)
 }
 
-// DryRunCreateBlockedPods returns an error if CreateBlockedPods could become necessary, and Rollcall may not create the
-// pods.
+// DryRunCreateBlockedPods returns an error if CreateBlockedPods could become necessary, and the API server would not
+// let Rollcall create the pods.
 func DryRunCreateBlockedPods(ctx context.Context, clients *kube.Clients, states *NodeStates) error {
 	if !startsPodsSequentially(states.SharedStatefulSet) {
 		return nil
 	}
-	pod := buildStatefulSetPod(states.SharedStatefulSet, &states.SharedStatefulSet.Spec.Template, states.SharedStatefulSet.Status.UpdateRevision, firstOrdinal(states.SharedStatefulSet))
-	return createPod(ctx, clients.ForCluster(states.Layout.Cluster(0)), states.SharedStatefulSet, pod, []string{metav1.DryRunAll})
+	set := states.SharedStatefulSet
+	pod := buildStatefulSetPod(set, &set.Spec.Template, set.Status.UpdateRevision, firstOrdinal(set))
+	return createPod(ctx, clients.ForCluster(states.Layout.Cluster(0)), set, pod, []string{metav1.DryRunAll})
 }
 
 func createPod(ctx context.Context, clients *kube.Clients, set *appsv1.StatefulSet, pod *corev1.Pod, dryRun []string) error {
@@ -123,7 +125,8 @@ func createPod(ctx context.Context, clients *kube.Clients, set *appsv1.StatefulS
 	case apierrors.IsForbidden(err):
 		return fault.New(fault.Config, "StatefulSet %s starts its pods sequentially, and Rollcall may not create them to start them together", set.Name).
 			Because("%w", err).
-			WithAdvice("run: %s; if an admission policy rejects the pod, recreate the StatefulSet with podManagementPolicy: Parallel after kubectl delete --cascade=orphan", remedy.ApplyRBAC())
+			WithAdvice("run: %s; if an admission policy rejects the pod, recreate the StatefulSet with podManagementPolicy: Parallel after kubectl delete --cascade=orphan",
+				remedy.ApplyRBAC())
 	}
 	return kube.WrapAPIError(err, "create", "pods", clients.Namespace, pod.Name)
 }
@@ -133,7 +136,8 @@ func buildStatefulSetPod(set *appsv1.StatefulSet, template *corev1.PodTemplateSp
 	t, name := template.DeepCopy(), roster.PodName(set.Name, ordinal)
 	pod := &corev1.Pod{Spec: t.Spec, ObjectMeta: metav1.ObjectMeta{
 		Name: name, GenerateName: set.Name + "-", Labels: t.Labels, Annotations: t.Annotations, Finalizers: t.Finalizers,
-		// blockOwnerDeletion would need a permission for the StatefulSet's finalizers.
+		// Unlike the controller, omit blockOwnerDeletion, which would need a permission for the StatefulSet's
+		// finalizers.
 		OwnerReferences: []metav1.OwnerReference{
 			{APIVersion: "apps/v1", Kind: "StatefulSet", Name: set.Name, UID: set.UID, Controller: new(true)},
 		},

@@ -23,7 +23,7 @@ func IsFinished(pod *corev1.Pod) bool {
 	return pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed
 }
 
-// podSelection collects the pods of those nodes. Its maps are keyed by the node's ordinal.
+// podSelection collects the pods of chain nodes that have no StatefulSet. Its maps are keyed by the node's ordinal.
 type podSelection struct {
 	order   roster.Layout
 	nodes   roster.Ordinals
@@ -86,14 +86,14 @@ func (s *podSelection) pod(ordinal int) (*corev1.Pod, error) {
 			remedy.Kubectl("get pods -l '%s'", s.order.NodeSpec(ordinal).Selector).InNamespace(s.order.Namespace()))
 }
 
-// addTo adds a HaltState for each node of the selection. For a Deployment, it sets only the pod, and addDeployments
+// addTo adds a NodeState for each node of the selection. For a Deployment, it sets only the pod, and addDeployments
 // fills in the rest.
 func (s *podSelection) addTo(states *NodeStates) error {
 	if len(s.nodes) == 0 {
 		return nil
 	}
 	ordinalByPod, podNames := map[string]int{}, map[int]string{}
-	states.Layout = states.Layout.WithPods(podNames) // the loop below fills in this map
+	states.Layout = states.Layout.WithPods(podNames) // the layout keeps this map, which is filled in below
 	for ordinal, pod := range states.Pods() {
 		ordinalByPod[pod.Name] = ordinal
 	}
@@ -132,12 +132,14 @@ func (s *podSelection) noPodReason(ordinal int) string {
 	return s.order.Workload(ordinal).String() + " has no pod"
 }
 
-// selectPod returns the pod of a node whose pod name varies.
+// selectPod returns the pod of a node whose pod has no fixed name, because it belongs to a Deployment or is found by a
+// selector.
 func selectPod(ctx context.Context, clients *kube.Clients, order roster.Layout, ordinal int) (*corev1.Pod, error) {
 	s, err := newSelection(order, []int{ordinal})
 	if err != nil {
 		return nil, err
 	}
+	// Without a selector, the node runs in a Deployment. All pods of Deployments have the label pod-template-hash.
 	selector := cmp.Or(order.NodeSpec(ordinal).Selector, appsv1.DefaultDeploymentUniqueLabelKey)
 	if err := eachPod(ctx, clients.ForCluster(order.Cluster(ordinal)), selector, s.collect); err != nil {
 		return nil, err

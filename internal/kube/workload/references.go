@@ -25,7 +25,7 @@ type Reference struct {
 
 func (r Reference) String() string { return r.Kind + " " + r.Name }
 
-// References returns the objects in a pod's volumes and variables, and its ServiceAccount.
+// References returns the objects that a pod's volumes and environment variables refer to, and its ServiceAccount.
 func References(pod *corev1.PodSpec) (all []Reference) {
 	add := func(kind, name string, optional *bool, items ...corev1.KeyToPath) {
 		r := Reference{Kind: kind, Name: name, Optional: optional != nil && *optional}

@@ -32,8 +32,9 @@ type Replacement struct {
 	Revision string
 	// GraceSeconds replaces the pod's own grace period if it is positive, except in a Deployment.
 	GraceSeconds int64
-	// KeepPinned applies if the StatefulSet must be switched to OnDelete to create Revision. OnDelete then stays in
-	// place, so that pods that are recreated later get that revision too.
+	// KeepPinned matters only if Rollcall must switch the StatefulSet to OnDelete so that the successor gets Revision.
+	// If it is true, OnDelete stays in place after the restart (the StatefulSet is pinned), so that pods that are
+	// recreated later get that revision too.
 	KeepPinned bool
 	// IsSurplus is true if a scale-down follows, so that no successor is intended.
 	IsSurplus bool
@@ -67,8 +68,8 @@ func Revision(pod *corev1.Pod) string {
 type commonWorkloads struct {
 	client *kube.Clients
 	order  roster.Layout
-	// mayBeUnreadable reports whether List may succeed although the node's cluster cannot be read. If it is nil, no
-	// node may be unreadable.
+	// mayBeUnreadable reports whether the caller of List accepts that a node's cluster cannot be read. If it is nil,
+	// the caller accepts that for no node.
 	mayBeUnreadable     func(ordinal int) bool
 	replicaSetTemplates *sync.Map // the cache for deployment.templates
 }
@@ -142,8 +143,9 @@ func (w *statefulSet) recreateByRevision(ctx context.Context, replacements []Rep
 // restoreStrategyTimeout bounds the restoration of the update strategy after the run was interrupted.
 const restoreStrategyTimeout = 10 * time.Second
 
-// recreate deletes pods under the update strategy that gives their successors the revision. With strategyChangesNext,
-// it waits until the successors exist.
+// recreate deletes pods under the update strategy that gives their successors the revision. It waits until the
+// successors exist if the strategy must change afterwards. strategyChangesNext is true if the caller is going to change
+// the strategy for another group of pods.
 func (w *statefulSet) recreate(ctx context.Context, pods []Replacement, revision string, strategyChangesNext bool, auth WriteAuth) (err error) {
 	set, err := w.awaitObserved(ctx)
 	if err != nil {
@@ -152,13 +154,15 @@ func (w *statefulSet) recreate(ctx context.Context, pods []Replacement, revision
 	if err := w.object().checkToken(set, "restart pods of", auth); err != nil {
 		return err
 	}
+	// duringRestart and afterRestart each select a strategy: OnDelete with that reason, or the partition if they are empty.
 	var duringRestart OnDeleteReason
 	switch {
-	case isRolloutPaused(set) && revision == nextRevision(set, 0):
+	case isRolloutPaused(set) && revision == nextRevision(set, 0): // the present strategy already gives this revision
 		return w.deletePods(ctx, pods, strategyChangesNext || onDeleteReasonOf(set) == OnDeleteForRestart, auth)
 	case revision == set.Status.CurrentRevision &&
-		(!usesOnDelete(set) || onDeleteReasonOf(set) != ""): // the partition, which the empty reason sets, gives this revision
+		(!usesOnDelete(set) || onDeleteReasonOf(set) != ""): // the partition gives this revision, so duringRestart stays empty
 	case revision == set.Status.UpdateRevision && pods[0].KeepPinned && !control.Disabled("pin-revision"):
+		// The pin keeps a pod that is lost later from returning to the previous revision.
 		duringRestart = OnDeleteForPin
 	case revision == set.Status.UpdateRevision:
 		duringRestart = OnDeleteForRestart
@@ -168,7 +172,9 @@ func (w *statefulSet) recreate(ctx context.Context, pods []Replacement, revision
 			WithAdvice("deploy the pod template first: %s", remedy.Roll())
 	}
 	var afterRestart OnDeleteReason
-	if onDeleteReasonOf(set) == OnDeleteForPin && Replicas(set) > 1 { // a single pod that has returned to its revision no longer needs OnDelete
+	// Restore an existing pin after the restart, because the other pods still need it. A StatefulSet with one replica
+	// has no other pods.
+	if onDeleteReasonOf(set) == OnDeleteForPin && Replicas(set) > 1 {
 		afterRestart = OnDeleteForPin
 	}
 	defer func() { err = errors.Join(err, w.restoreStrategy(ctx, afterRestart, auth)) }()
@@ -195,8 +201,9 @@ func (w *statefulSet) restoreStrategy(ctx context.Context, reason OnDeleteReason
 	})
 }
 
-// setStrategyUnlessEdited sets the update strategy, unless the pod template was edited after the StatefulSet checked
-// was read. Under OnDelete, the edited template would reach every recreated pod without having been checked.
+// setStrategyUnlessEdited sets the update strategy, unless that strategy is OnDelete and the pod template was edited
+// since the caller read it. checked is the StatefulSet as the caller read it. Under OnDelete, every recreated pod would
+// get the edited template, which Rollcall has not validated.
 func (w *statefulSet) setStrategyUnlessEdited(ctx context.Context, checked *appsv1.StatefulSet, reason OnDeleteReason, auth WriteAuth) error {
 	wasEdited := func(current *appsv1.StatefulSet) bool {
 		return reason != "" && !apiequality.Semantic.DeepEqual(current.Spec.Template, checked.Spec.Template) &&
@@ -271,7 +278,7 @@ func (w commonWorkloads) DryRunRestart(ctx context.Context, pod *corev1.Pod) err
 	})
 }
 
-// terminationSlack is how long a pod may exist after its grace period has ended.
+// terminationSlack is how long Rollcall still waits for a pod to disappear after its grace period has ended.
 const terminationSlack = 2 * time.Minute
 
 // StuckTerminatingError returns the error for a pod that outlives its grace period, as happens on an unreachable

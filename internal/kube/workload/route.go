@@ -13,8 +13,8 @@ import (
 
 // NewNodeTransport returns a transport that reaches a network's chain nodes through the API server's pod proxy. A
 // request's host must be the pod name that package roster derives for the node. For a Deployment or a selector, whose
-// real pod names vary, the transport looks up the current pod. If the node's entry in the spec sets podPort, that port
-// replaces the request's port.
+// real pod names vary, the transport looks up the current pod. If the node's entry in spec.workload.nodes sets podPort,
+// that port replaces the request's port.
 func NewNodeTransport(c *kube.Clients, vnet *v1alpha1.ValidatorNetwork) http.RoundTripper {
 	transport := &router{clients: c, order: roster.LayoutOf(vnet), ordinals: map[string]int{}, pods: map[int]string{}}
 	for _, node := range vnet.Spec.Workload.Nodes {
@@ -42,7 +42,9 @@ type router struct {
 // RoundTrip implements http.RoundTripper.
 func (r *router) RoundTrip(request *http.Request) (*http.Response, error) {
 	pod, port := request.URL.Hostname(), request.URL.Port()
-	ordinal, isListed := r.ordinals[pod] // an unlisted host is a pod of the shared StatefulSet, whose cluster is that of ordinal 0
+	// A host that is not in r.ordinals is a pod of the validators' shared StatefulSet. ordinal is then 0, which selects
+	// that StatefulSet's cluster.
+	ordinal, isListed := r.ordinals[pod]
 	proxy := kube.PodProxyTransport{Clients: r.clients.ForCluster(r.order.Cluster(ordinal))}
 	if !isListed {
 		return proxy.RoundTrip(request)

@@ -18,10 +18,11 @@ import (
 // This file lists the chain nodes that do not run in the StatefulSet shared by all validators. Such a node has a
 // StatefulSet of its own, shares a StatefulSet with some other nodes, or runs in another kind of workload.
 //
-// A follower is a non-validator node, such as a sentry. A validator has additional nodes if several nodes share its
-// remote signer.
+// A follower is a non-validator node, such as a sentry. If several nodes share a validator's remote signer, all but the
+// first are called its additional nodes.
 
 // addSeparate adds the states of the nodes with the given ordinals. sets are the namespace's StatefulSets by name.
+// selected collects the pods of the nodes that have no StatefulSet.
 func (u *NodeStates) addSeparate(sets map[string]*appsv1.StatefulSet, selected *podSelection, pods podList, ordinals roster.Ordinals) error {
 	if err := u.Layout.CheckAuxiliaryNodes(); err != nil {
 		return err
@@ -46,6 +47,8 @@ func (u *NodeStates) addSeparate(sets map[string]*appsv1.StatefulSet, selected *
 		selected.collect(pod)
 		if owner := metav1.GetControllerOf(pod); owner != nil {
 			for _, ordinal := range nodes[owner.UID] {
+				// A validator node that has the StatefulSet to itself gets its pod, whatever the pod's name. Any other
+				// node is matched by the pod's name.
 				if len(nodes[owner.UID]) == 1 && !roster.IsFollower(ordinal) || pod.Name == u.Layout.PodName(ordinal) {
 					u.setPod(ordinal, pod)
 				}
@@ -94,15 +97,18 @@ func checkReplicas(order roster.Layout, set *appsv1.StatefulSet, nodes roster.Or
 		}
 		err := fault.New(fault.Config, "the network does not describe pod %s, so a roll or an upgrade would omit it", pod)
 		if order.SharesSigner(first) {
-			return err.WithAdvice("add {name: %s, statefulSet: %s, replica: %d, signsFor: %s, rpc: URL} to spec.workload.nodes, or scale the StatefulSet down", pod, set.Name, replica, order.Name(order.ValidatorOf(first)))
+			return err.WithAdvice("add {name: %s, statefulSet: %s, replica: %d, signsFor: %s, rpc: URL} to spec.workload.nodes, or scale the StatefulSet down",
+				pod, set.Name, replica, order.Name(order.ValidatorOf(first)))
 		}
-		return err.WithAdvice("add %s to spec.workload.names and {name: %s, statefulSet: %s, replica: %d} to spec.workload.nodes, or scale the StatefulSet down", pod, pod, set.Name, replica)
+		return err.WithAdvice(
+			"add %s to spec.workload.names and {name: %s, statefulSet: %s, replica: %d} to spec.workload.nodes, or scale the StatefulSet down",
+			pod, pod, set.Name, replica)
 	}
 	return nil
 }
 
-// SharesStatefulSet reports whether a node's StatefulSet also runs other pods. For a follower, the network need not
-// describe those pods.
+// SharesStatefulSet reports whether a node's StatefulSet also runs other pods. For a follower, those other pods need
+// not be listed in the ValidatorNetwork.
 func (u *NodeStates) SharesStatefulSet(ordinal int) bool {
 	return u.SharedStatefulSet != nil && !roster.IsAuxiliary(ordinal) || u.ByOrdinal[ordinal].Replicas > 1 || u.Layout.SharesStatefulSet(ordinal)
 }
@@ -115,8 +121,8 @@ func (u *NodeStates) InSameStatefulSet(a, b int) bool {
 	return u.SharesStatefulSet(a) && u.Layout.Workload(a) == u.Layout.Workload(b)
 }
 
-// SharesSetWithValidators reports whether a node's StatefulSet also runs another validator. Such a node must get every
-// new pod template, even if it has no stake.
+// SharesSetWithValidators reports whether a node's StatefulSet also runs another validator. Such a node shares that
+// validator's pod template, so it must be updated too, even if it has no stake.
 func (u *NodeStates) SharesSetWithValidators(ordinal int) bool {
 	return u.SharedStatefulSet != nil || u.SharesStatefulSet(ordinal) &&
 		slices.ContainsFunc(u.ExpectedValidators(), func(o int) bool { return o != u.Layout.ValidatorOf(ordinal) && u.InSameStatefulSet(ordinal, o) })

@@ -30,9 +30,9 @@ const NetworkAnnotation = "rollcall.dev/network"
 // LastReplicasAnnotation of a StatefulSet holds the replicas that Rollcall has set last.
 const LastReplicasAnnotation = "rollcall.dev/replicas"
 
-// KeepReplicasAnnotation of a StatefulSet holds the token of the last run that scaled it. The admission policy
-// keep-replicas writes it, and then lets only Rollcall change spec.replicas. Manifests may therefore include that
-// field.
+// KeepReplicasAnnotation of a StatefulSet holds the fencing token of the last run that scaled it. The admission policy
+// keep-replicas writes the annotation, and from then on lets only Rollcall change spec.replicas. A manifest can
+// therefore include spec.replicas without resetting the count.
 const KeepReplicasAnnotation = "rollcall.dev/kept"
 
 // SingleStatefulSet implements Workloads for a network whose validators all run in one StatefulSet.
@@ -105,8 +105,8 @@ func (w *SingleStatefulSet) List(ctx context.Context) (*NodeStates, error) {
 	return u, nil
 }
 
-// WithValidator returns node states that include a validator whose ordinal is above the replicas of the shared
-// StatefulSet. It does not modify u.
+// WithValidator returns node states that also have a state for the given validator, even if the shared StatefulSet has
+// not been scaled up to its ordinal yet. It does not modify u.
 func (u *NodeStates) WithValidator(ordinal int) *NodeStates {
 	if u.SharedStatefulSet == nil || u.ByOrdinal[ordinal].TemplateRevision != "" {
 		return u
@@ -119,7 +119,7 @@ func (u *NodeStates) WithValidator(ordinal int) *NodeStates {
 	return &extended
 }
 
-// NodeStatesOf returns a HaltState, without its pod, for each replica of a StatefulSet.
+// NodeStatesOf returns a NodeState, without its pod, for each replica of a StatefulSet.
 func NodeStatesOf(order roster.Layout, set *appsv1.StatefulSet) *NodeStates {
 	u := &NodeStates{Layout: order.WithFirstOrdinal(firstOrdinal(set)), SharedStatefulSet: set, ByOrdinal: map[int]NodeState{}}
 	for ordinal := firstOrdinal(set); ordinal < firstOrdinal(set)+Replicas(set); ordinal++ {
@@ -291,11 +291,12 @@ func (w *statefulSet) object() fencedObject[*appsv1.StatefulSet] {
 // releaseReplicasOwnership removes Rollcall as the field manager of spec.replicas, so that a server-side apply of a
 // manifest does not fail with a conflict.
 //
-// It does so only if the admission policy keep-replicas protects the field. Without that policy, only the conflict
-// keeps a manifest with an outdated count from stopping validators. An error is ignored, because it merely leaves the
-// conflict in place.
+// It does so only if the admission policy keep-replicas protects the field. Without that policy, the conflict is
+// useful: nothing else keeps a manifest with an outdated count from stopping validators. An error is ignored, because
+// it merely leaves the conflict in place.
 func (w *statefulSet) releaseReplicasOwnership(ctx context.Context, set *appsv1.StatefulSet, auth WriteAuth) {
 	_ = w.object().setManagers(ctx, set, auth, func(set *appsv1.StatefulSet) ([]metav1.ManagedFieldsEntry, bool) {
+		// If the policy is active, it has copied this run's token into the annotation.
 		if set.Annotations[KeepReplicasAnnotation] != strconv.FormatInt(auth.Token, 10) {
 			return nil, false
 		}

@@ -24,9 +24,11 @@ import (
 //
 // An edit of a Deployment's template restarts its pod, so Workloads.Apply only stages the change: it stores the change
 // in an annotation until the next restart. spec.paused cannot be used instead. A Deployment that is paused during a
-// restart scales its ReplicaSet up again, although the old pod still runs.
+// restart scales its ReplicaSet up again while the old pod is still terminating, so two pods would run with the same
+// key.
 
-// StagedAnnotation of a Deployment holds the change that its next restart by Rollcall may deploy.
+// StagedAnnotation of a Deployment holds a change of the pod template that is not deployed yet. Rollcall can deploy it
+// when it next restarts the pod.
 const StagedAnnotation = "rollcall.dev/staged"
 
 // RestartAnnotation of a Deployment's pod template gets a new value for each restart. It does not affect the revision's

@@ -25,6 +25,7 @@ func (w commonWorkloads) SetRunning(ctx context.Context, ordinal int, running bo
 		return fault.New(fault.Refused, "%s cannot be started or stopped alone in %s", w.order.DisplayName(ordinal), owner).
 			WithAdvice("move it to a StatefulSet of its own")
 	}
+	// Keep a GitOps tool from restoring the replicas while the node is stopped.
 	auth.holdGitOps = !running
 	_, err := w.statefulSetFor(ordinal).scale(ctx, auth, func(*appsv1.StatefulSet) int { return replicas })
 	return err

@@ -19,7 +19,8 @@ import (
 //
 // Rollcall pauses rollouts with a partition above every ordinal, because the StatefulSet controller checks readiness
 // and not signatures. It switches to OnDelete while pods must get the template. If OnDelete stays after a restart, the
-// StatefulSet is called pinned. Rollcall never changes an OnDelete that the StatefulSet's owner chose.
+// StatefulSet is called pinned: a lost pod then cannot return to the previous revision. Rollcall never changes an
+// OnDelete that the user chose.
 
 // pausePartition is a partition above the ordinal of every validator.
 const pausePartition = 1000
@@ -80,7 +81,7 @@ func onDeleteReasonOf(set *appsv1.StatefulSet) OnDeleteReason {
 		return w.Kind != fieldmanager.KindRollcall && !copiedLiveValue
 	}
 	if slices.ContainsFunc(writers, choseOnDelete) {
-		return "" // the owner has applied OnDelete since
+		return "" // the user has set OnDelete, possibly after Rollcall did
 	}
 	if annotated != "" {
 		return annotated
@@ -98,8 +99,9 @@ func isRolledOut(set *appsv1.StatefulSet) bool {
 	return isStatusCurrent(set) && set.Status.Replicas == n && set.Status.UpdatedReplicas == n && set.Status.ReadyReplicas == n
 }
 
-// rolledOutSincePin reports whether a pinned StatefulSet has been rolled out, although its template may have been
-// edited since. Keeping OnDelete would then only give that untested template to every recreated pod.
+// rolledOutSincePin reports whether all pods of a pinned StatefulSet have reached a newer revision than the one from
+// before the pin. Unlike isRolledOut, it is true even if the template has been edited again since. The pin has then
+// served its purpose, and keeping OnDelete would only give that untested template to every recreated pod.
 func rolledOutSincePin(set *appsv1.StatefulSet) bool {
 	return pinIsStale(set) && isStatusCurrent(set) && set.Status.CurrentReplicas == set.Status.Replicas
 }
@@ -127,8 +129,12 @@ func strategyPatch(set *appsv1.StatefulSet, reason OnDeleteReason, newTemplate b
 	staysPinned := current == OnDeleteForPin && reason == current
 	hasPendingTemplate := newTemplate || set.Status.CurrentRevision != set.Status.UpdateRevision
 	switch {
+	// The earlier pin has served its purpose, and the StatefulSet is pinned again for a newer template. Only
+	// pinnedFromAnnotation changes.
 	case staysPinned && pinIsStale(set) && hasPendingTemplate:
 		return map[string]any{}, newAnnotations
+	// Keep the strategy if the user has chosen OnDelete, or if it is already the requested strategy. Only remove
+	// annotations that are left over from an earlier OnDelete of Rollcall.
 	case usesOnDelete(set) && current == "" && !control.Disabled("respect-on-delete"), current == reason && isRolloutPaused(set):
 		if current == "" && set.Annotations[OnDeleteAnnotation] != "" {
 			return map[string]any{}, clearedAnnotations

@@ -42,7 +42,7 @@ func UnmanagedPods(ctx context.Context, clients *kube.Clients, states *NodeState
 }
 
 // isLongRunning reports whether a pod is running, and is not a short task. Such tasks are the pods of Jobs and
-// Workflows, and the pods that pull or test an image before an upgrade.
+// Workflows, and the pods that pull or test an image before an upgrade, which are owned by a validator's pod.
 func isLongRunning(pod *corev1.Pod) bool {
 	isTaskOwner := func(o metav1.OwnerReference) bool { return o.Kind == "Job" || o.Kind == "Workflow" || o.Kind == "Pod" }
 	return pod.Status.Phase == corev1.PodRunning && pod.DeletionTimestamp == nil && !slices.ContainsFunc(pod.OwnerReferences, isTaskOwner)

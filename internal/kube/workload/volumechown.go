@@ -13,8 +13,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube"
 )
 
-// ownershipReason is the reason of the event with which the kubelet reports that applying fsGroup to a volume is slow.
-// The event is sent after 30 seconds, and then every minute (pkg/volume/volume_linux.go).
+// ownershipReason is the reason field of a kubelet event. The event reports that changing the ownership of a volume's
+// files to the pod's fsGroup is slow. The event is sent after 30 seconds, and then every minute
+// (pkg/volume/volume_linux.go).
 const ownershipReason = "VolumePermissionChangeInProgress"
 
 var processedFiles = regexp.MustCompile(`processed (\d+) files`)

@@ -2,9 +2,10 @@
 // see a Deployment as a StatefulSet with one pod and a paused rollout. A pod that a Kubernetes operator owns can be
 // restarted, but not changed. Any other pod is only read.
 //
-// Every change carries the run's fencing token, a number that rises with each acquisition of the network's lock. A
-// change applies only to the resource version that was read, and is refused if a run with a higher token has changed
-// the workload. The package does not decide whether a change is safe for consensus.
+// A run is one execution of a Rollcall operation, and holds the network's lock. Every change carries the run's fencing
+// token, a number that rises with each acquisition of the network's lock. A change applies only to the resource version
+// that was read, and is refused if a run with a higher token has changed the workload. The package does not decide
+// whether a change is safe for consensus.
 package workload
 
 import (
@@ -44,7 +45,7 @@ type Workloads interface {
 	// for the same StatefulSet, only the first is applied. It returns each template's new revision, by the Ordinal of
 	// its update.
 	Apply(ctx context.Context, updates []Update, c WriteAuth) (revisions map[int]string, err error)
-	// Recreate replaces pods so that the new pods get the given revisions. HaltState.CanCreateRevision must be true for
+	// Recreate replaces pods so that the new pods get the given revisions. NodeState.CanCreateRevision must be true for
 	// each revision. The caller verifies the result, because another writer may interfere.
 	Recreate(ctx context.Context, pods []Replacement, c WriteAuth) error
 	// TemplateImage returns the image of the node container in a validator's pod template.
@@ -71,11 +72,11 @@ type WriteAuth struct {
 	// StatefulSet if that image has changed since. An empty value accepts any image.
 	CopySourceImage string
 
-	holdGitOps bool // while the workload is stopped, a GitOpsState tool must not restore its replicas
+	holdGitOps bool // a scale also sets HoldAnnotation, so that a GitOps tool cannot restore the replicas
 }
 
-// withDeadline returns a copy whose CheckLock also fails with ErrChecksExpired after a deadline. consequence is the
-// text of that error. A zero deadline never expires.
+// withDeadline returns a copy whose CheckLock also fails with ErrChecksExpired after a deadline. consequence is that
+// error's message, which says what was not done. A zero deadline never expires.
 func (c WriteAuth) withDeadline(deadline time.Time, consequence string) WriteAuth {
 	check := c.CheckLock
 	c.CheckLock = func(ctx context.Context) error {
@@ -93,7 +94,7 @@ func New(clients *kube.Clients, vnet *v1alpha1.ValidatorNetwork) Workloads {
 }
 
 // NewAllowingUnreadable is like New, but List does not fail for a cluster that cannot be read. It sets
-// HaltState.ClusterErr instead, which the caller must handle.
+// NodeState.ClusterErr instead, which the caller must handle.
 func NewAllowingUnreadable(clients *kube.Clients, vnet *v1alpha1.ValidatorNetwork) Workloads {
 	return NewAllowingUnreadableFor(clients, vnet, func(int) bool { return true })
 }
@@ -115,10 +116,13 @@ func NewAllowingUnreadableFor(c *kube.Clients, vnet *v1alpha1.ValidatorNetwork, 
 
 // NewSingle returns the workloads of a network with one StatefulSet.
 func NewSingle(clients *kube.Clients, o roster.Layout) *SingleStatefulSet {
-	return &SingleStatefulSet{statefulSet: statefulSet{clients.ForCluster(o.Cluster(0)), o.StatefulSetPattern()}, commonWorkloads: commonWorkloads{client: clients, order: o, replicaSetTemplates: &sync.Map{}}}
+	return &SingleStatefulSet{
+		statefulSet:     statefulSet{clients.ForCluster(o.Cluster(0)), o.StatefulSetPattern()},
+		commonWorkloads: commonWorkloads{client: clients, order: o, replicaSetTemplates: &sync.Map{}},
+	}
 }
 
-// HaltState is the state of one chain node's pod and workload.
+// NodeState is the state of one chain node's pod and workload.
 type NodeState struct {
 	// Cluster is the Kubernetes cluster that runs the node; empty if the network runs in a single cluster.
 	Cluster string
@@ -132,21 +136,22 @@ type NodeState struct {
 	// PodRevision is the pod's revision, and TemplateRevision is the revision of the workload's pod template.
 	// NextPodRevision is the revision that the pod would get if it were recreated now.
 	PodRevision, TemplateRevision, NextPodRevision string
-	// CurrentRevision is the StatefulSet's status.currentRevision. It is empty if the StatefulSet's owner has chosen
-	// OnDelete.
+	// CurrentRevision is the StatefulSet's status.currentRevision. It is empty if the user, and not Rollcall, has
+	// chosen OnDelete.
 	CurrentRevision string
 	// TemplateImage is the image of the chain node's container in the pod template. It is empty if the node has no
 	// workload that Rollcall can edit.
 	TemplateImage string
-	// TemplateImages are the images of all containers in the pod template.
+	// TemplateImages are the images of the containers in the pod template. For a StatefulSet other than
+	// NodeStates.SharedStatefulSet, only the chain node's container is included.
 	TemplateImages []string
 	// HasUnobservedChange is true while the revisions describe an earlier spec of the StatefulSet, or while
 	// a Deployment's controller has yet to stop a replaced pod.
 	HasUnobservedChange bool
 	// IsRolloutPaused is true if a change of the pod template restarts no pod.
 	IsRolloutPaused bool
-	// OnDeleteReason is why Rollcall has set the OnDelete strategy; empty if it has not. CanUnpin is true if that
-	// reason is OnDeleteForPin, and all pods have been updated since.
+	// OnDeleteReason is why Rollcall has set the OnDelete strategy; empty if it has not. CanUnpin is true if Rollcall
+	// has set OnDelete until all pods are updated (OnDeleteForPin), and they now are.
 	OnDeleteReason OnDeleteReason
 	CanUnpin       bool
 	// RunsCosmovisor is true if Cosmovisor changes the binary at an upgrade.
@@ -157,8 +162,8 @@ type NodeState struct {
 	HaltHeight int64
 	// HaltVariable is the chain binary's environment variable through which Rollcall has set HaltHeight, if any.
 	HaltVariable string
-	// RestartBlocker is why a restart is unsafe: the workload would not replace its pod with exactly one new pod. It is
-	// nil if the workload would.
+	// RestartBlocker is nil if a restart would replace the pod with exactly one new pod. Otherwise it explains why a
+	// restart is unsafe.
 	RestartBlocker *fault.Error
 
 	Settings
@@ -180,8 +185,8 @@ func nodeStateOf(order roster.Layout, set *appsv1.StatefulSet, index int) NodeSt
 	node := templateNodeContainer(set)
 	state := NodeState{
 		ExpectsPod: index < Replicas(set), TemplateRevision: set.Status.UpdateRevision, NextPodRevision: nextRevision(set, index), TemplateImage: node.Image,
-		HasUnobservedChange: !isStatusCurrent(set), IsRolloutPaused: isRolloutPaused(set), OnDeleteReason: onDeleteReasonOf(set), RunsCosmovisor: runsCosmovisor(order, node),
-		HaltHeight: HaltHeight(node), HaltVariable: HaltVariable(node),
+		HasUnobservedChange: !isStatusCurrent(set), IsRolloutPaused: isRolloutPaused(set), OnDeleteReason: onDeleteReasonOf(set),
+		RunsCosmovisor: runsCosmovisor(order, node), HaltHeight: HaltHeight(node), HaltVariable: HaltVariable(node),
 		TemplateImages: Images(&set.Spec.Template.Spec), Settings: settingsOf(set), SuggestsCosmovisor: suggestsCosmovisor(order, node),
 	}
 	state.CanUnpin = state.OnDeleteReason == OnDeleteForPin && (isRolledOut(set) || rolledOutSincePin(set))
@@ -198,7 +203,8 @@ type NodeStates struct {
 	// SharedStatefulSet is the StatefulSet that runs all validators. It is nil if they have separate workloads.
 	SharedStatefulSet *appsv1.StatefulSet
 	ByOrdinal         map[int]NodeState // includes non-validator nodes, and the additional nodes that share a validator's remote signer
-	// CopySourceImage is the node image in the StatefulSet that spec.workload.template names; empty without one.
+	// CopySourceImage is the chain node's image in the StatefulSet from which the StatefulSets of new validators are
+	// copied. It is empty if spec.workload.template names no such StatefulSet.
 	CopySourceImage string
 	// scaledExternally is true if another tool starts and stops the pods.
 	scaledExternally bool
