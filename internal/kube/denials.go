@@ -17,7 +17,7 @@ type denialsKey struct{}
 // a moment.
 //
 // Send requests with the returned context. wasAllowedBefore then reports whether an error is a denial (status 401, or
-// 403 for a missing permission) of a request that the same Clients have sent successfully before.
+// 403 for a missing permission) of a request that the API server has earlier allowed for the same Clients.
 func TraceDenials(ctx context.Context) (_ context.Context, wasAllowedBefore func(error) bool) {
 	deniedAfterSuccess := &atomic.Bool{}
 	return context.WithValue(ctx, denialsKey{}, deniedAfterSuccess), func(err error) bool {

@@ -25,13 +25,13 @@ type Event struct {
 	Regarding corev1.ObjectReference
 	Type      string // Normal or Warning
 	Reason    string // a word in camel case
-	Action    string // what was being done, such as the step
+	Action    string // what Rollcall was doing, such as the name of a workflow step
 	Note      string // the message; truncated to the API's limit
-	Instance  string // the reporting run; "rollcall" if empty
+	Instance  string // the execution of an operation that reports the event; "rollcall" if empty
 }
 
-// RecordEvent creates the event in the clients' namespace. The event's name includes the time, because kubectl describe
-// sorts events by name if they lack the deprecated timestamp fields.
+// RecordEvent creates the event in the clients' namespace. The event's name includes the time, so that kubectl
+// describe lists the events in order: it sorts events by name if, like these, they lack the deprecated timestamp fields.
 func (c *Clients) RecordEvent(ctx context.Context, event Event, now time.Time) error {
 	if event.Instance == "" {
 		event.Instance = "rollcall"
@@ -50,7 +50,7 @@ func (c *Clients) RecordEvent(ctx context.Context, event Event, now time.Time) e
 	return WrapAPIError(err, "create", "events.events.k8s.io", c.Namespace, event.Regarding.Name)
 }
 
-// truncate shortens s to at most n bytes, without splitting a character.
+// truncate shortens s to at most maxBytes bytes, without splitting a character.
 func truncate(s string, maxBytes int) string {
 	const ellipsis = " ..."
 	if len(s) <= maxBytes {

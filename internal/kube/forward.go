@@ -75,7 +75,8 @@ func readyServiceBackend(ctx context.Context, c *Clients, target proxyTarget, se
 	return "", "", fmt.Errorf("the Service %s has no ready pod", service.Name)
 }
 
-// TargetPort returns the number of a Service's target port in a pod; 0 if the pod lacks it.
+// TargetPort resolves a Service's targetPort to a port number of a pod. It returns 0 if target is a name that none of
+// the pod's container ports has.
 func TargetPort(pod *corev1.Pod, target intstr.IntOrString) int32 {
 	for _, c := range pod.Spec.Containers {
 		for _, port := range c.Ports {

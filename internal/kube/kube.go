@@ -25,8 +25,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// RequestTimeout bounds an API request, unless a user has set --request-timeout. It is far below a third of the
-// shortest TTL of the network's lock, so that a hanging renewal of the lock ends before the lock expires.
+// RequestTimeout bounds an API request, unless a user has set --request-timeout. An operation holds a lock on its
+// validator network, and must renew that lock before its TTL ends. The timeout is far below a third of the shortest TTL,
+// so that a renewal request that hangs fails long before the lock expires.
 const RequestTimeout = 5 * time.Second
 
 const namespaceFile = "/var/run/secrets/kubernetes.io/serviceaccount/namespace"
@@ -36,15 +37,15 @@ type Clients struct {
 	Kube      kubernetes.Interface
 	Dynamic   dynamic.Interface
 	Namespace string
-	// Cluster is the name of this Kubernetes cluster in a network that spans several clusters. It is empty for any
-	// other network, and if the name is unknown.
+	// Cluster is the name of this Kubernetes cluster in a validator network that spans several clusters. It is empty
+	// if the network runs in a single cluster, or if the name is unknown.
 	Cluster string
 	// MemberClusters returns the clients of all clusters that the network spans, by name. It is called only for a
 	// network with spec.clusters, and may be nil.
 	MemberClusters func() (map[string]*Clients, error)
 
 	timeout time.Duration
-	routes  *routeCache // how each pod is reached; nil if port forwarding is unavailable
+	routes  *routeCache // whether each pod is reached by the pod proxy or by port forwarding; nil to always use the proxy
 }
 
 // Timeout returns the deadline of one request.

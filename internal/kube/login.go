@@ -17,9 +17,9 @@ const (
 	MemberLoginTimeout = time.Minute
 )
 
-// Login runs the credential plugin of a configuration, if there is such a plugin. Otherwise client-go would run the
-// plugin within the short deadline of the first request. client-go caches the credentials for all clients of the
-// process, until they expire.
+// Login runs the configuration's credential plugin, if it has one, before any request is sent. Without this call,
+// client-go would run the plugin during the first request, whose deadline is too short for an interactive login.
+// client-go caches the credentials for all clients of the process, until they expire.
 func Login(config *rest.Config, timeout time.Duration) error {
 	if config.ExecProvider == nil {
 		return nil
@@ -27,8 +27,8 @@ func Login(config *rest.Config, timeout time.Duration) error {
 	done := make(chan error, 1)
 	go func() {
 		transportConfig, err := config.TransportConfig()
-		// Asking for the certificate runs the plugin, even if the plugin returns a token. With --token there is no
-		// callback.
+		// Calling the client certificate callback makes client-go run the plugin, even a plugin that returns a token
+		// instead of a certificate. If the user has passed --token, client-go skips the plugin and sets no callback.
 		if err == nil && transportConfig.HasCertCallback() {
 			_, err = transportConfig.TLS.GetCertHolder.GetCert()
 		}

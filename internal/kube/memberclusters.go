@@ -11,7 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// A validator network can span several Kubernetes clusters, which spec.clusters calls its member clusters. This file
+// A validator network can span several Kubernetes clusters, its member clusters, which spec.clusters lists. This file
 // selects the clients for one of them.
 
 // ForCluster returns the clients of the named cluster. It returns c for c's own cluster and for an empty name. If there

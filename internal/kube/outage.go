@@ -14,8 +14,8 @@ import (
 
 // This file keeps an unreachable API server from slowing down every request. Such a server drops packets, so each
 // request would take RequestTimeout. After the first timeout, further requests fail immediately, until a background
-// probe of /version gets a response. Callers treat the immediate error like a timeout, so they never act on it as if
-// they had read the cluster.
+// probe of /version gets a response. Callers treat the immediate error like a timeout: the state of that cluster is
+// unknown to them.
 
 // probeWait is how long requests wait for the result of a probe, counted from the probe's start.
 const probeWait = 500 * time.Millisecond
@@ -25,7 +25,8 @@ var errOutage = errors.New("the API server has stopped responding")
 // outages maps each API server's host to its *outage. It is global, because a process creates several sets of clients.
 var outages sync.Map
 
-// EnableFailFast makes the clients of a member cluster stop waiting for an API server that does not respond.
+// EnableFailFast makes clients that are created from config fail immediately while their API server is known to be
+// down. It is used for each cluster of a validator network that spans several clusters.
 func EnableFailFast(config *rest.Config) {
 	shared, _ := outages.LoadOrStore(config.Host, &outage{})
 	o, _ := shared.(*outage)
@@ -37,7 +38,7 @@ type outage struct {
 	mu             sync.Mutex
 	down           bool
 	lastResponseAt time.Time
-	probeDone      <-chan struct{} // nil without a probe; closed when it has ended or is probeWait old
+	probeDone      <-chan struct{} // closed when the current probe ends or has run for probeWait; nil if no probe is running
 }
 
 // failFastTransport fails requests immediately while its API server is down.
@@ -46,7 +47,7 @@ type failFastTransport struct {
 	*outage
 }
 
-// WrappedRoundTripper lets client-go find the transport.
+// WrappedRoundTripper lets client-go reach the underlying transport.
 func (f failFastTransport) WrappedRoundTripper() http.RoundTripper { return f.next }
 
 // RoundTrip implements http.RoundTripper.
@@ -79,7 +80,8 @@ func (f failFastTransport) send(request *http.Request) (*http.Response, error) {
 	case err == nil:
 		f.down, f.lastResponseAt = false, time.Now()
 	case isForwardedToPod(request): // a timeout may be the fault of the pod or its kubelet
-	case time.Since(start) > RequestTimeout*4/5 && !f.lastResponseAt.After(start): // the request has timed out, and no other request got a response meanwhile
+	case time.Since(start) > RequestTimeout*4/5 && !f.lastResponseAt.After(start):
+		// A failure this close to the deadline counts as a timeout, and no other request got a response meanwhile.
 		f.down = true
 	}
 	return response, err

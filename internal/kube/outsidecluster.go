@@ -15,9 +15,9 @@ import (
 // ErrAddressNotAllowed is the error for a request that OutsideClusterTransport refuses to send.
 var ErrAddressNotAllowed = errors.New("outside the cluster, only Service names and HTTPS addresses are queried")
 
-// OutsideClusterTransport is the transport for requests from a user's computer to an address that is read from a
-// Kubernetes object. It reaches a Service or its pod through the API server, and any other host only by HTTPS. The
-// object's author therefore cannot direct requests at plain HTTP services on the user's local network.
+// OutsideClusterTransport sends requests from a user's computer to URLs that come from Kubernetes objects. Someone else
+// might have written such a URL, and must not be able to direct requests at plain HTTP services on the user's local
+// network. The transport therefore reaches Services and pods through the API server, and other hosts only by HTTPS.
 type OutsideClusterTransport struct{ Clients *Clients }
 
 var directTransport = proxy.Transport()
@@ -53,7 +53,7 @@ func resolveClusterHost(scheme, host, namespace string) (proxyTarget, bool) {
 	case len(labels) == 1:
 		return proxyTarget{namespace, "services", host}, true
 	case !hasSvcSuffix && scheme == "https": // a public name
-	case len(labels) == 2 && !hasSvcSuffix && strings.HasPrefix(labels[0], labels[1]+"-"): // sentry-0.sentry
+	case len(labels) == 2 && !hasSvcSuffix && strings.HasPrefix(labels[0], labels[1]+"-"): // POD.SERVICE of a StatefulSet, such as sentry-0.sentry
 		return proxyTarget{namespace, "pods", labels[0]}, true
 	case len(labels) == 2: // SERVICE.NAMESPACE
 		return proxyTarget{labels[1], "services", labels[0]}, true
@@ -64,9 +64,10 @@ func resolveClusterHost(scheme, host, namespace string) (proxyTarget, bool) {
 }
 
 var (
-	// commonDomain matches top-level domains that are unlikely names for a namespace. It omits "dev" and "network",
-	// which are likely names.
-	commonDomain  = regexp.MustCompile(`^(com|net|org|io|info|xyz|internal|local|lan|corp)$`)
+	// commonDomain matches common top-level domains. It omits "dev" and "network", because a Kubernetes namespace
+	// is likely to have such a name.
+	commonDomain = regexp.MustCompile(`^(com|net|org|io|info|xyz|internal|local|lan|corp)$`)
+	// ordinalSuffix matches the end of a StatefulSet pod's name.
 	ordinalSuffix = regexp.MustCompile(`-\d+$`)
 )
 
@@ -80,6 +81,6 @@ func seemsPublic(labels []string, namespace string) bool {
 	if strings.HasPrefix(labels[0], labels[1]+"-") { // a StatefulSet's pod, such as sentry-0.sentry
 		return false
 	}
-	isCountry := len(last) == 2
-	return commonDomain.MatchString(last) || len(labels) > 2 && (isCountry || !ordinalSuffix.MatchString(labels[0]))
+	isCountryCodeDomain := len(last) == 2
+	return commonDomain.MatchString(last) || len(labels) > 2 && (isCountryCodeDomain || !ordinalSuffix.MatchString(labels[0]))
 }

@@ -47,6 +47,7 @@ func throughAPIServer(clients *Clients, target proxyTarget, request *http.Reques
 	}
 	key := targetPort{target, request.URL.Port()}
 	cached, hasRoute := clients.routes.transportByPort.Load(key)
+	// The cache holds a transport if port forwarding has worked, and nil if the proxy has worked.
 	transport, usesPortForward := cached.(http.RoundTripper)
 	sendByPortForward := func(ctx context.Context) (*http.Response, error) {
 		return resend(ctx, transport, &url.URL{Scheme: request.URL.Scheme, Host: request.URL.Host, Path: request.URL.Path}, request, body)
@@ -78,7 +79,7 @@ func readBody(request *http.Request) ([]byte, error) {
 	return io.ReadAll(request.Body)
 }
 
-// resend sends a request to another URL.
+// resend sends a copy of the request r, with the given body, to the URL u.
 func resend(ctx context.Context, transport http.RoundTripper, u *url.URL, r *http.Request, body []byte) (*http.Response, error) {
 	request, err := http.NewRequestWithContext(ctx, r.Method, u.String(), bytes.NewReader(body))
 	if err != nil {

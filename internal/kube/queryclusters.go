@@ -13,11 +13,12 @@ const SlowClusterWait = time.Second
 
 // QueryClusters calls query for all clusters concurrently, and returns the results in the order of their arrival.
 //
-// After each result, it passes the results so far to stopSignal. That function returns nil to keep waiting for all
-// clusters, or a timer channel after which the remaining clusters are no longer awaited. The wait also ends with ctx.
+// After each result, QueryClusters passes the results so far to stopSignal. stopSignal returns nil to keep waiting, or
+// a timer's channel. QueryClusters returns early when the first such timer fires, or when ctx is done.
 //
-// A query that is still running then is omitted from the results, but it is not canceled until queryTimeout has passed.
-// Otherwise a slow cluster that has to catch up would be interrupted every time by the faster clusters.
+// After an early return, the unfinished queries are missing from the results, but they continue until queryTimeout has
+// passed. A query can also write, to bring its cluster up to date. If it were canceled as soon as the faster clusters
+// had responded, a slow cluster would never catch up.
 func QueryClusters[C, T any](
 	ctx context.Context, queryTimeout time.Duration, clusters []C, query func(context.Context, C) T, stopSignal func([]T) <-chan time.Time,
 ) []T {

@@ -11,8 +11,8 @@ import (
 	utilnet "k8s.io/apimachinery/pkg/util/net"
 )
 
-// A failed request is retried up to three times: immediately, after 0.2 seconds, and after another 0.4 seconds. That is
-// short compared with the TTL of the network's lock, and with the downtime after which a validator is jailed.
+// A failed request is retried up to three times: immediately, after 0.2 seconds, and after another 0.4 seconds. These
+// two pauses are too short to let an operation's lock on the validator network expire, or to get a validator jailed.
 const (
 	retryPauseCount = 2
 	firstRetryPause = 200 * time.Millisecond
@@ -29,7 +29,7 @@ func IsBriefFailure(err error) bool {
 	return false
 }
 
-// RetryIdempotentWrite calls write, and retries it while IsBriefFailure accepts the error. If no attempt succeeds, it
+// RetryIdempotentWrite calls write, and retries it while IsBriefFailure is true for the error. If no attempt succeeds, it
 // returns the first error. A later error could hide that the first attempt may have taken effect.
 func RetryIdempotentWrite(ctx context.Context, write func() error) error {
 	firstErr := write()

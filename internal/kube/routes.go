@@ -25,7 +25,7 @@ import (
 const (
 	// proxyHeadStart is how long the proxy may take before port forwarding is tried too.
 	proxyHeadStart = time.Second
-	// shortProxyHeadStart applies after port forwarding was faster for another pod of the cluster.
+	// shortProxyHeadStart is used instead of proxyHeadStart once port forwarding was faster for another pod of the cluster.
 	shortProxyHeadStart = 200 * time.Millisecond
 )
 
@@ -53,7 +53,7 @@ func (rs *routeCache) remember(key targetPort, forwarder http.RoundTripper, forw
 	rs.transportByPort.Store(key, forwarder)
 }
 
-// attempt is a request that is in flight until done is closed.
+// attempt is a request that is sent in the background. response and err are valid once done is closed.
 type attempt struct {
 	done     chan struct{}
 	cancel   context.CancelFunc
@@ -84,7 +84,7 @@ func (a *attempt) abandon() {
 	}
 }
 
-// cancelingBody releases the context of its request.
+// cancelingBody is a response body that cancels its request's context when it is closed.
 type cancelingBody struct {
 	io.ReadCloser
 	cancel context.CancelFunc
@@ -96,7 +96,8 @@ func (b cancelingBody) Close() error {
 	return b.ReadCloser.Close()
 }
 
-// race returns the first response of the two routes, and whether port forwarding gave it.
+// race sends a request by the proxy, and also by port forwarding if the proxy is slow or seems blocked. It returns the
+// first response. forwarded is true if that response came by port forwarding.
 func (rs *routeCache) race(ctx context.Context, proxy, forward route) (_ *http.Response, forwarded bool, _ error) {
 	wait := proxyHeadStart
 	if rs.proxySeemsBlocked.Load() {
@@ -125,7 +126,9 @@ func (rs *routeCache) race(ctx context.Context, proxy, forward route) (_ *http.R
 		return viaForwarding.response, true, nil
 	}
 	<-viaProxy.done
-	if !mayBeBlocked(viaProxy.err) || errors.Is(viaForwarding.err, context.DeadlineExceeded) { // the chain node itself hangs
+	// If port forwarding has timed out too, the likely cause is a chain node that hangs, not a firewall.
+	chainNodeHangs := errors.Is(viaForwarding.err, context.DeadlineExceeded)
+	if !mayBeBlocked(viaProxy.err) || chainNodeHangs {
 		return viaProxy.response, false, viaProxy.err
 	}
 	return nil, false, fault.New(fault.Transient, "the pod proxy, which a firewall may block, failed: %w; and port forwarding failed: %s",
@@ -134,9 +137,9 @@ func (rs *routeCache) race(ctx context.Context, proxy, forward route) (_ *http.R
 
 // mayBeBlocked reports whether a firewall can explain an error of the proxy.
 //
-// A refused connection does not count. It can mean that the chain node listens only on localhost. Port forwarding would
-// reach that node, and so hide that Rollcall's pods cannot query it. The API server reports a refused connection only
-// in the text of the error.
+// A refused connection does not count, because it can mean that the chain node listens only on localhost. Port
+// forwarding would reach such a node, and the user would not learn that Rollcall's pods in the cluster cannot query it.
+// The API server reports a refused connection only in the text of the error.
 func mayBeBlocked(err error) bool {
 	isUnreachable := apierrors.IsServiceUnavailable(err) || apierrors.IsInternalError(err) || apierrors.IsTimeout(err)
 	return errors.Is(err, context.DeadlineExceeded) || isUnreachable && !strings.Contains(err.Error(), syscall.ECONNREFUSED.Error())

@@ -17,30 +17,33 @@ import (
 const (
 	urlSend = "/cosmos.bank.v1beta1.MsgSend"
 
-	// reserveGas is the gas for which a recipient gets fees. It covers about twenty transactions.
+	// reserveGas sizes the reserve for fees: besides its stake, a recipient gets the fee for this much gas. That is
+	// enough for about twenty transactions.
 	reserveGas = 8_000_000
-	// reserveDivisor makes one percent of the stake a reserve for higher gas prices.
+	// reserveDivisor sizes a second reserve, in case gas prices rise: a recipient also gets stake/reserveDivisor.
 	reserveDivisor = 100
 )
 
 // FundRequest is a payment to the operators of new validators, in one transaction.
 type FundRequest struct {
-	// From has the operator key of the account that pays, and needs no consensus key. Without a key, QuoteFunding
-	// checks only the recipients.
+	// From is the account that pays. Only its operator key is used. If From has no operator key, QuoteFunding checks
+	// only the recipients.
 	From keys.Validator
 	To   []keys.Validator
 	// Stake is the self-delegation that each recipient must afford.
 	Stake string
 	// Amount is what each recipient gets; empty for the stake and a reserve for fees.
 	Amount string
-	// MinHeight is the lowest height whose state is trusted to show that a recipient is unfunded.
+	// MinHeight excludes nodes whose state is below this height. Such a node might not show an earlier payment yet,
+	// and the recipients would be paid twice.
 	MinHeight int64
 	Origin    chain.Origin
 }
 
 // FundingQuote is what a FundRequest would pay.
 type FundingQuote struct {
-	// Unfunded lists the recipients that get Amount, by their validators' StatefulSet ordinals.
+	// Unfunded lists the recipients that cannot afford their stake, by their validators' StatefulSet ordinals. Each of
+	// them gets Amount.
 	Unfunded []int
 	Amount   string
 	// Funder is the account that pays. Fee is empty if the transaction is free.
@@ -97,7 +100,7 @@ func (a *Adapter) fundPlanner(funder operator, request FundRequest) txPlanner {
 		if err == nil {
 			err = requireMinHeight(endpoint, acc.height, request.MinHeight)
 		}
-		if ignoreNotFound(err) != nil { // requireFunds explains an account that does not exist
+		if ignoreNotFound(err) != nil { // if the account does not exist, continue: requireFunds below returns a clearer error
 			return plannedTx{}, err
 		}
 		recipients, err := a.unfundedRecipients(ctx, endpoint, request, acc.height)

@@ -18,8 +18,8 @@ type GenesisStake struct {
 	Moniker string
 	Amount  string // for example 100000000stake
 	Fee     string // for chains that require a fee in a gentx; may be empty
-	// MinCommission is the genesis's min_commission_rate, for example 0.050000000000000000;
-	// empty for none. A lower commission rate is raised to it.
+	// MinCommission is min_commission_rate in the genesis file, for example 0.050000000000000000, or empty if there is
+	// no minimum. If the configured commission rate is lower, the gentx uses this minimum instead.
 	MinCommission string
 	// KeyType is the type URL of the chain's Ethereum-style keys, if the operators use such keys.
 	// It cannot be queried, because the chain is not running yet.
@@ -55,7 +55,7 @@ func (a *Adapter) GenesisTx(validatorKeys keys.Validator, stake GenesisStake) (j
 	tx := unsignedTx{chainID: a.ChainID(), msgs: []message{genesisSettings.msgCreateValidator(op, stake.Moniker, amount)}, gas: genesisGas, keyType: keyType}
 	fee := []map[string]string{}
 	if stake.Fee != "" {
-		parsedFee, err := parsePrice(stake.Fee) // a fee has the syntax of a price, but must be an integer
+		parsedFee, err := parsePrice(stake.Fee) // a fee is written like a gas price, but its amount must be an integer
 		if err != nil || !parsedFee.amount.IsInt() {
 			return nil, fault.New(fault.Config, "the genesis transaction fee %q is not an amount such as 500utia", stake.Fee)
 		}

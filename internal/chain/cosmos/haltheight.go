@@ -15,7 +15,8 @@ var _ chain.HaltHeightReporter = (*Adapter)(nil)
 
 var variablePattern = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]{0,127}$`)
 
-// isValidVariableName reports whether a name may be a chain binary's environment variable.
+// isValidVariableName reports whether name is acceptable as the name of a chain binary's environment variable. The
+// prefix ROLLCALL_ is reserved for Rollcall's own variables.
 func isValidVariableName(name string) bool {
 	return variablePattern.MatchString(name) && !strings.HasPrefix(name, "ROLLCALL_")
 }
@@ -35,9 +36,9 @@ func (a *Adapter) HaltHeight(ctx context.Context, endpoint chain.Endpoint) (int6
 // nodeConfig is a cosmos.base.node.v1beta1.ConfigResponse.
 type nodeConfig struct {
 	haltHeight int64
-	// reportsHaltHeight is false if the SDK is so old that it reports only the gas price. The halt height's own field
-	// cannot show this, because a value of 0 is omitted from the response. The pruning settings show it instead: they
-	// are strings, and are sent even if they are "0".
+	// reportsHaltHeight is false if the SDK is so old that its response has only the gas price. A missing halt_height
+	// field does not prove an old SDK, because protobuf also omits a height of 0. Any field after the gas price
+	// therefore counts as proof of a newer SDK, which always sends its pruning settings, even if they are "0".
 	reportsHaltHeight bool
 }
 
@@ -52,7 +53,8 @@ func parseNodeConfig(raw []byte) (config nodeConfig, err error) {
 	return config, err
 }
 
-// HaltVariable implements chain.HaltHeightReporter. The SDK prefixes its variables with the executable's file name.
+// HaltVariable implements chain.HaltHeightReporter. The SDK prefixes its environment variables with the binary's
+// file name, as in GAIAD_HALT_HEIGHT.
 func (a *Adapter) HaltVariable(ctx context.Context, endpoint chain.Endpoint) (string, error) {
 	binary, err := a.queryBinary(ctx, endpoint)
 	name := strings.ToUpper(strings.NewReplacer(".", "_", "-", "_").Replace(binary.name)) + "_HALT_HEIGHT"

@@ -73,8 +73,8 @@ func parseMissed(raw []byte) (missed int64, err error) {
 	return missed, err
 }
 
-// MissableBlocks implements chain.DowntimeLimiter. The result is a lower bound, because earlier misses may leave the
-// window in the meantime.
+// MissableBlocks implements chain.DowntimeLimiter. The result is a lower bound: x/slashing counts missed blocks in a
+// sliding window, so old misses stop counting as the chain advances. The result is -1 on a chain without x/slashing.
 func (a *Adapter) MissableBlocks(ctx context.Context, id chain.Identity) (blocks int64, err error) {
 	downtime, err := a.Downtime(ctx, id)
 	if errors.Is(err, errNoSlashing) {
@@ -104,12 +104,12 @@ func (a *Adapter) Downtime(ctx context.Context, id chain.Identity) (downtime cha
 	return downtime, err
 }
 
-// transientIfImplemented converts the failure of a query to a fault.Transient, unless the application lacks that
-// query. Callers take any other failure to mean that the chain jails no validator, and would restart the validator
-// without a deadline.
+// transientIfImplemented converts the chain's rejection of a query to a fault.Transient, unless the chain does not
+// implement that query at all. The callers of MissableBlocks take an error that is not transient to mean that the chain
+// never jails for downtime. They would then restart the validator without a limit on its downtime.
 func transientIfImplemented(err error) error {
-	rejection, refused := errors.AsType[*ABCIError](err)
-	if !refused || !fault.HasCode(err, fault.Chain) {
+	rejection, isRejection := errors.AsType[*ABCIError](err)
+	if !isRejection || !fault.HasCode(err, fault.Chain) {
 		return err
 	}
 	if !isUnknownPath(err) && !strings.Contains(rejection.Log, "code = Unimplemented") {

@@ -20,15 +20,16 @@ import (
 
 var _ chain.OfflineSigner = (*Adapter)(nil)
 
-// signatureGasAllowance is added to the gas of a simulation without signatures. It covers the size, verification and
-// storage of seven keys and signatures, which is the default tx_sig_limit of x/auth.
+// signatureGasAllowance is added to the gas that an unsigned transaction used in a simulation. It pays for the size,
+// verification and storage of up to seven keys and signatures. Seven is the default tx_sig_limit of x/auth.
 const signatureGasAllowance = 40_000
 
 // prepareAgainAdvice is the advice for a prepared transaction that can no longer be sent.
 var prepareAgainAdvice = remedy.New("%s; it prepares a new transaction if one is still needed", remedy.RunOperationAgain)
 
-// encodeForSimulation encodes a transaction for a simulation, which verifies no signature. The
-// sign mode must fit the account's key. An account that has never signed gets a placeholder key.
+// encodeForSimulation encodes a transaction without a signature. A simulation verifies no signature, but it does
+// require a sign mode that fits the account's key: single or multisig. The chain does not know the key of an account
+// that has never signed, so the transaction then carries a placeholder key.
 func (u unsignedTx) encodeForSimulation(acc account) []byte {
 	var key message
 	mode := singleMode(signModeDirect)
@@ -50,7 +51,7 @@ func (a *Adapter) prepareOffline(ctx context.Context, op operator, txPlan planne
 	if err != nil {
 		return err
 	}
-	// Collecting signatures can take days, so only the sequence limits the transaction's validity.
+	// Collecting signatures can take days, so set no timeout height. The transaction is valid until its sequence is used.
 	tx.memo, tx.timeoutHeight = offlineMemo(a.ChainID(), origin), 0
 	file, err := tx.toJSON()
 	if err != nil {
@@ -70,9 +71,9 @@ func (a *Adapter) prepareOffline(ctx context.Context, op operator, txPlan planne
 	return &chain.SignatureRequiredError{UnsignedTx: fresh}
 }
 
-// isStillValid reports whether the transaction earlier can still be used. It must have the same messages, account and
-// sequence as the transaction fresh, and its fee must still meet the current gas price. freshTx is fresh before its
-// conversion to JSON.
+// isStillValid reports whether a transaction that was prepared earlier, and that a user might be signing already, can
+// still be used. It must have the same messages, account and sequence as the freshly prepared transaction, and its fee
+// must meet the current gas price. fresh and freshTx are the same transaction, in JSON and in its internal form.
 func (a *Adapter) isStillValid(earlier, fresh chain.UnsignedTx, freshTx unsignedTx) bool {
 	tx, changes, err := rebuildPrepared(earlier, freshTx.msgs)
 	earlier.JSON = fresh.JSON // compare all fields but the JSON
@@ -82,9 +83,10 @@ func (a *Adapter) isStillValid(earlier, fresh chain.UnsignedTx, freshTx unsigned
 	if freshTx.fee.Sign() == 0 {
 		return true
 	}
-	// The fee was rounded up. Subtract one token, so that the computed minimum price is not too high.
+	// Recover the current gas price from the fresh transaction, as fee/gas. The fee was rounded up, so subtract one
+	// token first. Otherwise the price would come out too high.
 	minPrice := new(big.Rat).SetFrac(new(big.Int).Sub(freshTx.fee, big.NewInt(1)), new(big.Int).SetUint64(freshTx.gas))
-	if a.gasPrice == nil {
+	if a.gasPrice == nil { // a queried price can include a safety margin, which the earlier fee need not cover
 		minPrice.Quo(minPrice, priceHeadroom)
 	}
 	return tx.feeDenom == freshTx.feeDenom && tx.fee.Cmp(feeFor(tx.gas, coinPrice{amount: minPrice})) >= 0
@@ -143,8 +145,8 @@ func (a *Adapter) checkSigned(ctx context.Context, prepared chain.UnsignedTx, co
 	})
 }
 
-// sendSigned sends a planned transaction with the signatures from the signed file. The bytes are built from the plan,
-// so nothing else in the file can reach the chain.
+// sendSigned sends a planned transaction with the signatures from the user's signed file. Only the signer's information
+// and the signatures are taken from that file, so an edited file cannot put other messages on the chain.
 func (a *Adapter) sendSigned(ctx context.Context, op operator, txPlan plannedTx, origin chain.Origin) (chain.Receipt, error) {
 	prepared := *origin.Offline.Prepared
 	file, err := a.checkSigned(ctx, prepared, origin.Offline.Signed)

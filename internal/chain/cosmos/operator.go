@@ -26,8 +26,8 @@ import (
 
 // This file derives an operator's private key and addresses from a mnemonic or a hex key, and signs with that key.
 
-// operator is the account that owns a validator. key is nil if only the address is known.
-// account and valoper are empty if the address is unknown too.
+// operator is the account that owns a validator. The field key is nil if Rollcall knows only the account's address.
+// The fields account and valoper are empty if Rollcall knows neither the key nor the address.
 type operator struct {
 	key              *secp256k1.PrivateKey
 	addressBytes     []byte // address bytes, before Bech32 encoding
@@ -38,7 +38,7 @@ type operator struct {
 	valcons          string // Bech32 consensus address
 	consensusKey     ed25519.PublicKey
 	consensusAddress string         // consensus address, uppercase hex
-	sourceKeys       keys.Validator // the keys from which this value was derived
+	sourceKeys       keys.Validator // the keys from which the other fields were derived
 }
 
 // Format keeps the private key out of anything that is printed.
@@ -93,7 +93,7 @@ func (s settings) deriveSigner(validatorKeys keys.Validator) (operator, error) {
 	return op, nil
 }
 
-// decodeOperatorAddress decodes an account address or a validator address; nil for an empty text.
+// decodeOperatorAddress decodes an account address or a validator address. It returns nil if address is empty.
 func (s settings) decodeOperatorAddress(address string) ([]byte, error) {
 	address = strings.TrimSpace(address)
 	if address == "" {
@@ -103,7 +103,7 @@ func (s settings) decodeOperatorAddress(address string) ([]byte, error) {
 	knownPrefix := prefix == s.accountPrefix || prefix == s.validatorPrefix
 	validLength := len(raw) == 20 || len(raw) == 32
 	if err != nil || !knownPrefix || !validLength {
-		// The text is not quoted: it could be a mnemonic in the wrong place.
+		// The error omits the address, because the user might have entered a mnemonic there by mistake.
 		return nil, fault.New(fault.Config, "the operator address is not a valid %s1 or %s1 address", s.accountPrefix, s.validatorPrefix).
 			WithAdvice("use the address that the chain's keys show command prints")
 	}
@@ -164,14 +164,14 @@ const ethereumCoinType = 60
 // coinTypes are the SLIP-44 coin types that Cosmos SDK chains use, the most common first.
 var coinTypes = []uint32{118, 60, 330, 394, 459, 494, 529, 564, 639, 852, 880, 990, 234, 371, 505, 931}
 
-// derivationVariant is the operator that the same secret derives with other chain options.
+// derivationVariant is the operator account that results from the same mnemonic or hex key with different chain options.
 type derivationVariant struct {
 	operator
 	options string // the options to change, such as "coinType must be 60, not 118"
 }
 
-// derivationVariants derives the operator again with each known coin type, and with an Ethereum-style key if ethereum
-// is true. It omits the current address.
+// derivationVariants derives an account from the secret of current once for each known coin type. ethereum selects
+// whether these accounts have Ethereum-style keys. The result omits the account current itself.
 func (s settings) derivationVariants(current operator, ethereum bool) (found []derivationVariant) {
 	seen := map[string]bool{current.valoper: true}
 	for _, coinType := range append([]uint32{s.coinType}, coinTypes...) {
@@ -184,7 +184,8 @@ func (s settings) derivationVariants(current operator, ethereum bool) (found []d
 		seen[op.valoper] = true
 		var optionChanges []string
 		if ethereum != s.usesEthereumKeys {
-			optionChanges = append(optionChanges, fmt.Sprintf("operatorKey must be %s, not %s", operatorKeyOptionValues[ethereum], operatorKeyOptionValues[s.usesEthereumKeys]))
+			needed, configured := operatorKeyOptionValues[ethereum], operatorKeyOptionValues[s.usesEthereumKeys]
+			optionChanges = append(optionChanges, fmt.Sprintf("operatorKey must be %s, not %s", needed, configured))
 		}
 		if coinType != s.coinType {
 			optionChanges = append(optionChanges, fmt.Sprintf("coinType must be %d, not %d", coinType, s.coinType))
@@ -257,9 +258,9 @@ func deriveBIP32(seed []byte, path []uint32) (*secp256k1.PrivateKey, error) {
 // order, as the SDK requires.
 func (o operator) sign(doc []byte) []byte {
 	if o.isEthereum {
-		const compressed = 27 + 4 // offset that SignCompact adds to the recovery ID
+		const recoveryIDOffset = 27 + 4 // SignCompact adds 27 to the recovery ID, and 4 more for a compressed key
 		signature := ecdsa.SignCompact(o.key, keccak(doc), true)
-		return append(signature[1:], signature[0]-compressed)
+		return append(signature[1:], signature[0]-recoveryIDOffset)
 	}
 	sum := sha256.Sum256(doc)
 	return ecdsa.SignCompact(o.key, sum[:], true)[1:]

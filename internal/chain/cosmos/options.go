@@ -65,21 +65,21 @@ type settings struct {
 	validatorPrefix   string // Bech32 prefix of operator addresses
 	consensusPrefix   string // Bech32 prefix of consensus addresses
 	denom             string
-	usesEthereumKeys  bool // operators have Ethereum-style keys
-	keyTypeConfigured bool // the option operatorKey is set
+	usesEthereumKeys  bool // true if operators have Ethereum-style keys
+	keyTypeConfigured bool // true if the user has set the option operatorKey
 	coinType          uint32
 	addressIndex      uint32     // address index in the derivation path
 	indexIsOrdinal    bool       // use the validator's StatefulSet ordinal instead of addressIndex
-	gasPrice          *coinPrice // nil: follow the chain's fee market and the node's minimum
+	gasPrice          *coinPrice // if nil, the price is queried from the chain's fee market and the node's minimum
 	gasAdjustment     *big.Rat
 	powerReduction    *big.Int
 	commission        commission
 	profile           chain.ValidatorProfile // description of the validator being created; see withProfile
-	minSelfDelegation *big.Int               // minimum self-delegation
+	minSelfDelegation *big.Int
 	timeoutBlocks     int64
 	haltAfter         time.Duration
-	blocksOnDemand    bool // blocks are made only for transactions
-	stakeless         bool // the consensus set does not come from x/staking
+	blocksOnDemand    bool // true if the chain creates no empty blocks
+	stakeless         bool // true if the consensus set does not come from x/staking
 }
 
 // commission holds a validator's commission rates, each from 0 to 1.

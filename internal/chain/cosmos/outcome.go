@@ -19,7 +19,7 @@ func (a *Adapter) Outcome(ctx context.Context, tx chain.InFlightTx) (outcome cha
 			if _, err := a.Tx(ctx, endpoint, tx.Hash); err == nil {
 				outcome.State = chain.TxIncluded
 			}
-		case tx.Expires && acc.height >= tx.Until: // the ante handler rejects it above its timeout height
+		case tx.Expires && acc.height >= tx.Until: // no block above the timeout height can include the transaction
 			outcome.State = chain.TxExpired
 		}
 		return err

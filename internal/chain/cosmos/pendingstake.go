@@ -29,9 +29,9 @@ var (
 	}
 )
 
-// requireNoPendingStake returns an error if the operator's last stake succeeded, but x/staking does not show it yet. A
-// second stake would lock the tokens twice. The check is skipped if a query fails, as it does on a node without a
-// transaction index.
+// requireNoPendingStake is called when x/staking shows no stake for a validator. It returns an error if the operator's
+// latest staking transaction has nevertheless added stake: that stake is still queued, and a second stake would lock
+// the same amount again. The check is skipped if a query fails, as it does on a node without a transaction index.
 func (a *Adapter) requireNoPendingStake(ctx context.Context, endpoint chain.Endpoint, state validatorState, op operator) error {
 	txs, err := a.LatestTxs(ctx, endpoint, fmt.Sprintf("message.sender='%s'", op.account), searchedTxCount)
 	if err != nil {
@@ -42,7 +42,7 @@ func (a *Adapter) requireNoPendingStake(ctx context.Context, endpoint chain.Endp
 		switch {
 		case tx.Code != 0 || !adds && !removes:
 			continue
-		case removes, tx.Height >= state.height: // the state that was read may be older than the transaction
+		case removes, tx.Height >= state.height: // the stake was withdrawn, or state is too old to tell whether it is queued
 			return nil
 		}
 		stakedAt, err := a.BlockTime(ctx, endpoint, tx.Height)

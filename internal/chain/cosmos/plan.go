@@ -21,14 +21,15 @@ type plannedTx struct {
 	detail        string // one line for the receipt
 	msgs          []message
 	bondDenomCost *big.Int // tokens of the bond denomination that the messages take from the account, without the fee
-	// transfers replaces bondDenomCost for messages that may move any denomination.
+	// transfers is set instead of bondDenomCost if the messages can spend other denominations too, as MsgSend can.
 	transfers coins
-	// sequence, if set, is the account sequence in the state that was read. The transaction may be signed only with
-	// this sequence. That prevents a duplicate of a message that the chain would execute twice, such as MsgSend.
+	// sequence, if set, is the account's sequence at the time of planning, and the transaction must be signed with it.
+	// The chain then rejects the transaction if the account has sent another since. This protects messages such as
+	// MsgSend, whose duplicates the chain would otherwise execute.
 	sequence *uint64
 }
 
-// noTxNeeded returns a plan without a transaction. The text explains why none is needed.
+// noTxNeeded returns a plan without a transaction. format and args explain why no transaction is needed.
 func noTxNeeded(format string, args ...any) plannedTx {
 	return plannedTx{detail: fmt.Sprintf(format, args...), bondDenomCost: new(big.Int)}
 }
@@ -198,7 +199,7 @@ func (a *Adapter) planUnstake(ctx context.Context, endpoint chain.Endpoint, op o
 
 // requireAnotherValidator returns an error if the operator's validator is the only validator in the set.
 func (a *Adapter) requireAnotherValidator(ctx context.Context, endpoint chain.Endpoint, state validatorState, op operator) error {
-	if a.previewing && len(a.reservedSlots) > 0 { // in a preview, a reserved slot means that another validator is staked first
+	if a.previewing && len(a.reservedSlots) > 0 { // the previewed operation stakes another validator before it unstakes this validator
 		return nil
 	}
 	validators, err := a.queryValidators(ctx, endpoint, state.height)
@@ -266,7 +267,8 @@ func (a *Adapter) awaitJailEnd(ctx context.Context, state validatorState, op ope
 	}
 	return a.AwaitBlock(ctx, chain.NoBlockLimit, func(ctx context.Context, endpoint chain.Endpoint) (bool, error) {
 		node, err := a.Status(ctx, endpoint)
-		// An idle chain's last block time does not advance. Its next block gets the current time, so use the local clock.
+		// If the chain creates no empty blocks, its block time stands still while it is idle. Its next block will get
+		// the current time, so on such a chain the local clock can also end the wait.
 		return node.BlockTime.After(jailedUntil) || a.BlocksOnDemand && time.Now().After(jailedUntil.Add(clockSkew)), err
 	})
 }

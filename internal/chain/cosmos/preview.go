@@ -46,7 +46,7 @@ func (a *Adapter) Preview(ctx context.Context, tx chain.PlannedTx) error {
 }
 
 // PreviewSlot is the part of Preview that checks whether a new validator gets a slot in the active set. It needs
-// neither funds nor an operator.
+// neither funds nor an operator key.
 func (a *Adapter) PreviewSlot(ctx context.Context, tx chain.PlannedTx) error {
 	op, amount, err := a.parseStakeRequest(tx.StakeRequest)
 	if err != nil {
@@ -62,8 +62,8 @@ func (a *Adapter) PreviewSlot(ctx context.Context, tx chain.PlannedTx) error {
 	})
 }
 
-// copyForPreview returns a copy of the adapter with its own reservations. In the copy, only the validators that join
-// before tx have reserved slots in the active set.
+// copyForPreview returns a copy of the adapter, so that a preview does not reserve slots of the active set in the real
+// adapter (see reserveSlot). The copy starts with a reserved slot for each validator that would join the set before tx.
 func (a *Adapter) copyForPreview(tx chain.PlannedTx) *Adapter {
 	reserved := map[string]int64{}
 	maps.Copy(reserved, tx.EarlierJoins)

@@ -85,7 +85,7 @@ func (a *Adapter) Delegated(ctx context.Context, id chain.Identity) (amount stri
 		if err != nil || state.record == nil {
 			return err
 		}
-		// The conversion from shares to tokens can leave one token that belongs to no delegator.
+		// Ignore a difference of one token, which can be a rounding error in the conversion from shares to tokens.
 		if delegatedByOthers := new(big.Int).Sub(state.record.tokens, state.selfDelegation); delegatedByOthers.Cmp(big.NewInt(1)) > 0 {
 			amount = delegatedByOthers.String() + state.params.denom
 		}

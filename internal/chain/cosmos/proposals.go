@@ -13,8 +13,8 @@ import (
 
 // This file finds the software upgrade proposals in x/gov.
 
-// proposalPaths are the variants of the Proposals query. All variants have the same numbers for the fields that are
-// read here.
+// proposalPaths are the paths of the Proposals query in different versions and forks of x/gov. The protobuf fields
+// that this file reads have the same numbers in all of them.
 var proposalPaths = []string{pathProposals, "/atomone.gov.v1.Query/Proposals", "/cosmos.gov.v1beta1.Query/Proposals"}
 
 const (
@@ -23,11 +23,11 @@ const (
 	urlSoftwareUpgrade = "/cosmos.upgrade.v1beta1.MsgSoftwareUpgrade"
 	urlUpgradeProposal = "/cosmos.upgrade.v1beta1.SoftwareUpgradeProposal"
 
-	// runMetadataPrefix starts the metadata of Rollcall's proposals. It is followed by the UID of the run, that is, of
-	// the execution of the operation that has submitted the proposal.
+	// runMetadataPrefix starts the metadata of Rollcall's proposals. The prefix is followed by the UID of the run that
+	// submitted the proposal. A run is one execution of a Rollcall operation, such as an upgrade.
 	runMetadataPrefix = "rollcall run="
-	// maxRecentProposals limits the search. x/gov decodes every proposal to filter by status, and the
-	// query blocks the node's consensus meanwhile.
+	// maxRecentProposals is how many of the newest proposals are searched. A search of all proposals would be too slow:
+	// x/gov decodes each proposal to filter by status, and the node's consensus is blocked while the query runs.
 	maxRecentProposals = 100
 )
 

@@ -63,29 +63,30 @@ func (a *Adapter) cannotProposeError(cause string) *fault.Error {
 		WithAdvice("schedule the upgrade with the chain's own CLI, then run: %s", remedy.UpgradeTo("IMAGE"))
 }
 
-// parseGovParams reads the cosmos.gov.v1.Params of a response, which has none before SDK 0.47.
+// parseGovParams reads the field params of x/gov's QueryParamsResponse. Before SDK 0.47 the response lacks that field,
+// and the result is empty.
 func parseGovParams(raw []byte) (gov governanceParams, err error) {
 	params, err := bytesField(raw, fieldGovParams)
 	if err != nil {
 		return gov, err
 	}
-	shares := map[protowire.Number]**big.Rat{fieldGovQuorum: &gov.Quorum, fieldGovThreshold: &gov.Threshold, fieldGovVetoThreshold: &gov.Veto}
+	tallyFractions := map[protowire.Number]**big.Rat{fieldGovQuorum: &gov.Quorum, fieldGovThreshold: &gov.Threshold, fieldGovVetoThreshold: &gov.Veto}
 	err = forEachField(params, func(f field) error {
 		switch {
 		case f.wireType != protowire.BytesType:
 		case f.number == fieldGovMinDeposit:
-			denom, _ := bytesField(f.bytes, fieldCoinDenom) // readAmount reports a malformed coin
+			denom, _ := bytesField(f.bytes, fieldCoinDenom) // if the coin is malformed, readAmount below returns the error
 			amount, err := readAmount(f.bytes)
 			if err != nil {
 				return err
 			}
 			gov.deposit = gov.deposit.plus(string(denom), amount)
 		case f.number == fieldGovVotingPeriod:
-			sinceEpoch, err := decodeTimestamp(f.bytes) // a Duration has the same fields
+			sinceEpoch, err := decodeTimestamp(f.bytes) // a protobuf Duration has the same fields as a Timestamp
 			gov.Period = sinceEpoch.Sub(time.Unix(0, 0))
 			return err
-		case shares[f.number] != nil:
-			*shares[f.number], _ = parseDec(string(f.bytes)) // the caller refuses a missing share
+		case tallyFractions[f.number] != nil:
+			*tallyFractions[f.number], _ = parseDec(string(f.bytes)) // an invalid value stays nil, which queryGovernance rejects
 		}
 		return nil
 	})
@@ -145,9 +146,9 @@ func (a *Adapter) proposalPlanner(op operator, request chain.ProposeRequest) txP
 			return plannedTx{}, err
 		}
 		var (
-			gov     governanceParams
-			page    proposalPage
-			planned chain.Upgrade
+			gov       governanceParams
+			page      proposalPage
+			scheduled chain.Upgrade
 		)
 		err = concurrent.RunAll(
 			func() error { return requireMinHeight(endpoint, acc.height, request.MinHeight) },
@@ -157,7 +158,7 @@ func (a *Adapter) proposalPlanner(op operator, request chain.ProposeRequest) txP
 				return err
 			},
 			func() (err error) {
-				planned, _, err = queryAs(ctx, a, endpoint, pathUpgrade, nil, acc.height, parseUpgrade)
+				scheduled, _, err = queryAs(ctx, a, endpoint, pathUpgrade, nil, acc.height, parseUpgrade)
 				return err
 			},
 		)
@@ -171,10 +172,12 @@ func (a *Adapter) proposalPlanner(op operator, request chain.ProposeRequest) txP
 			isOwnAndOpen := proposal.IsOpen() && proposal.Proposer == op.account
 			return proposal.Name == name && (proposal.Status == chain.InVotingPeriod || isOwnAndOpen)
 		}
-		if planned.Name == name || slices.ContainsFunc(page.upgrades, isSameUpgrade) {
+		if scheduled.Name == name || slices.ContainsFunc(page.upgrades, isSameUpgrade) {
 			return noTxNeeded("upgrade %q is already proposed", name), nil
 		}
-		txPlan := plannedTx{messageNames: "MsgSubmitProposal", msgs: []message{msgProposeUpgrade(op, gov, request)}, transfers: gov.deposit, sequence: &acc.sequence}
+		txPlan := plannedTx{
+			messageNames: "MsgSubmitProposal", msgs: []message{msgProposeUpgrade(op, gov, request)}, transfers: gov.deposit, sequence: &acc.sequence,
+		}
 		return txPlan, a.requireFunds(ctx, endpoint, op, gov.deposit, "the deposit")
 	}
 }
@@ -240,7 +243,8 @@ func (a *Adapter) planVote(ctx context.Context, endpoint chain.Endpoint, op oper
 	return plannedTx{messageNames: "MsgVote", msgs: []message{packAny(urlVote, voteFields.addUint(fieldVoteOption, voteYes))}}, nil
 }
 
-// isMissingVote matches the error text, because x/gov reports a missing vote as an invalid argument.
+// isMissingVote reports whether the error of a Vote query means that the account has not voted. It has to match the
+// error's text, because x/gov uses the general code InvalidArgument for a missing vote.
 func isMissingVote(err error) bool {
 	var rejection *ABCIError
 	return isNotFound(err) || errors.As(err, &rejection) && strings.Contains(rejection.Log, "not found for proposal")

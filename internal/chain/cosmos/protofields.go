@@ -2,7 +2,7 @@ package cosmos
 
 // This file names the protobuf field numbers that the adapter encodes and decodes. The adapter does not
 // use generated types, because it must work with many versions and forks of the Cosmos SDK.
-// A comment above a group names its message or messages.
+// The comment above each group of constants names the protobuf messages to which those fields belong.
 
 // Common types.
 const (

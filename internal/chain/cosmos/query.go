@@ -25,10 +25,11 @@ const (
 	pathUnbonding     = "/cosmos.staking.v1beta1.Query/UnbondingDelegation"
 	pathSigningInfo   = "/cosmos.slashing.v1beta1.Query/SigningInfo"
 	pathBalance       = "/cosmos.bank.v1beta1.Query/Balance"
-	// Every SDK application serves this path. The gRPC Simulate service is no alternative: it needs the node's gRPC or
-	// REST server, and it drops the error code of a rejection.
+	// pathSimulate simulates a transaction on any SDK application. The gRPC Simulate service is not used, because it
+	// needs the node's gRPC or REST server, and drops the error code of a rejection.
 	pathSimulate = "/app/simulate"
 
+	// The page size and the page limit of queryValidators.
 	validatorsPerPage = 200
 	maxValidatorPages = 100
 
@@ -99,7 +100,7 @@ type validator struct {
 	jailed            bool
 	status            uint64
 	tokens            *big.Int
-	minSelfDelegation *big.Int // minimum self-delegation
+	minSelfDelegation *big.Int
 	moniker           string
 	// unbondingHeight is the height at which the validator last left the active set; 0 if it never did.
 	unbondingHeight int64
@@ -137,7 +138,7 @@ func parseValidator(raw []byte) (validator, error) {
 	return parsed, err
 }
 
-// unpackEd25519Key unpacks an Any with an ed25519 key.
+// unpackEd25519Key returns the ed25519 public key in a protobuf Any, or nil if the Any holds another type.
 func unpackEd25519Key(raw []byte) ([]byte, error) {
 	url, value, err := unpackAny(raw)
 	if err != nil || url != urlEd25519 {
@@ -341,7 +342,8 @@ func parseSimulation(raw []byte) (uint64, error) {
 	if err := json.Unmarshal(raw, &response); err != nil {
 		return 0, fmt.Errorf("decode simulation: %w", err)
 	}
-	// 50 bits are far above any block's gas, and leave room for the adjustment.
+	// Accept at most 50 bits. That is far above any block's gas limit, and cannot overflow when the gas is multiplied
+	// by the option gasAdjustment.
 	used, err := strconv.ParseUint(response.Gas.Used, 10, 50)
 	if err != nil || used == 0 {
 		return 0, fmt.Errorf("simulation without gas_used")

@@ -20,7 +20,7 @@ import (
 // validatorState is a validator's state in x/staking and x/slashing at one height.
 type validatorState struct {
 	height         int64
-	blockTime      time.Time // time of the node's latest block, which may be above height
+	blockTime      time.Time // time of the node's latest block, which can be a later block than the one at height
 	params         stakingModuleParams
 	record         *validator // nil if the validator does not exist
 	selfDelegation *big.Int   // in tokens
@@ -130,8 +130,10 @@ func (s validatorState) hasOtherKey(id chain.Identity) bool {
 // leftVoluntarily reports whether the validator withdrew its self-delegation, fully or to below its minimum.
 // x/staking jails such a validator, so the jailed flag alone does not distinguish it from a punished validator.
 //
-// Slashing can also push a self-delegation below the minimum. A slashed validator has a jail time in
-// x/slashing, and it left the active set at another height than that of any of its undelegations.
+// Slashing can also push a self-delegation below the minimum. If some self-delegation remains, the validator therefore
+// counts as having left voluntarily only if it has an undelegation in progress, and one of these is true:
+//   - x/slashing has no jail time for the validator, so it was never punished.
+//   - The validator left the active set in the block of that undelegation.
 func (s validatorState) leftVoluntarily() bool {
 	if s.record == nil || s.selfDelegation.Cmp(s.record.minSelfDelegation) >= 0 {
 		return false
@@ -167,8 +169,8 @@ func (s validatorState) status() chain.Status {
 
 // Record implements chain.Adapter. All values come from one node at one height.
 //
-// One query is enough for a validator that is not jailed. Such a validator has not withdrawn its self-delegation and
-// is not tombstoned, because the chain keeps a validator jailed in both cases.
+// Record first queries only the validator in x/staking, and reads the full state only if the validator is jailed or
+// missing. The full state would reveal a withdrawn self-delegation or a tombstone, but both imply that it is jailed.
 func (a *Adapter) Record(ctx context.Context, id chain.Identity) (chain.StakingRecord, error) {
 	if _, err := a.valconsAddress(id.Address); err != nil {
 		return chain.StakingRecord{}, err

@@ -13,7 +13,7 @@ import (
 
 // This file replaces a validator's consensus key with MsgRotateConsPubKey.
 
-// urlRotateConsPubKey is the type URL of a message that exists from Cosmos SDK 0.55 on.
+// urlRotateConsPubKey is the type URL of MsgRotateConsPubKey, which requires Cosmos SDK 0.55 or later.
 const urlRotateConsPubKey = "/cosmos.staking.v1beta1.MsgRotateConsPubKey"
 
 // PreflightRotate implements chain.KeyRotator.
@@ -36,6 +36,7 @@ func (a *Adapter) Rotate(ctx context.Context, request chain.UnstakeRequest) (cha
 	return receipt, a.explainRotation(err)
 }
 
+// rotationPlanner plans the rotation to op.consensusKey, which is the new key.
 func (a *Adapter) rotationPlanner(op operator) txPlanner {
 	return func(ctx context.Context, endpoint chain.Endpoint) (plannedTx, error) {
 		state, err := a.readValidatorState(ctx, endpoint, op.identity())
@@ -66,7 +67,8 @@ func msgRotate(op operator) message {
 	return packAny(urlRotateConsPubKey, message(nil).addString(fieldRotateValidator, op.valoper).addMessage(fieldRotateNewPubKey, key))
 }
 
-// explainRotation adds advice to the error of a key rotation.
+// explainRotation adds advice to the error of a key rotation. Where the advice starts with "or", it offers an
+// alternative to the advice that err already carries.
 func (a *Adapter) explainRotation(err error) error {
 	const restoreAdvice = "restore the old key in the Secret; the validator's pod still uses that key"
 	var rejection *ABCIError
@@ -75,7 +77,7 @@ func (a *Adapter) explainRotation(err error) error {
 		return fault.ReplaceAdvice(err, "%s", restoreAdvice)
 	case !fault.HasCode(err, fault.Chain):
 		return err
-	case !errors.As(err, &rejection): // insufficient funds for the fees
+	case !errors.As(err, &rejection): // Rollcall's own check found insufficient funds for the fee
 		return fault.New(fault.Chain, "%w", err).WithAdvice("or " + restoreAdvice)
 	case strings.Contains(rejection.Log, "unable to resolve type URL "+urlRotateConsPubKey):
 		return fault.New(fault.Config, "chain %s does not support consensus key rotation, which requires Cosmos SDK 0.55 or later",

@@ -14,9 +14,9 @@ import (
 // This file turns planned messages into a transaction: it estimates the gas and the fee, signs, broadcasts, and waits
 // for the result.
 
-// indexLagBlocks is how many blocks the adapter still searches for a transaction after its sequence number was used,
-// because a node indexes a block after it commits the block. If the transaction is still not found then, another
-// transaction has used the number.
+// indexLagBlocks allows for a node's transaction index, which lags behind the committed state. When the state shows
+// that a transaction's sequence number is used, the adapter keeps searching for the transaction for this many blocks.
+// Only then does it conclude that a different transaction has used the number.
 const indexLagBlocks = 2
 
 // buildUnsignedTx builds a plan's unsigned transaction. It queries the account number and the sequence, and derives
@@ -44,7 +44,8 @@ func (a *Adapter) buildUnsignedTx(ctx context.Context, op operator, txPlan plann
 		}
 		tx.accountNumber, tx.sequence, tx.timeoutHeight = acc.number, acc.sequence, node.Height+a.timeoutBlocks
 		tx.gas, tx.fee, tx.feeDenom = 0, new(big.Int), gasPrice.denom
-		// A simulation checks the sequence but not the signature.
+		// A simulation does not verify signatures. Without the key, simulate the unsigned transaction, and add an
+		// allowance for the gas of the missing signatures.
 		raw, extraGas := tx.encodeForSimulation(acc), uint64(signatureGasAllowance)
 		if op.key != nil {
 			raw, extraGas = tx.sign(op).raw, 0
@@ -120,8 +121,9 @@ func (a *Adapter) deliverAndCheck(ctx context.Context, tx signedTx, txPlan plann
 	return receipt, nil
 }
 
-// deliver broadcasts a signed transaction, and waits for its result. The sequence number ensures that it is
-// executed at most once. It also reveals that another transaction of the account has replaced this one.
+// deliver broadcasts a signed transaction, and waits for its result. The chain executes the transaction at most once,
+// because of its sequence number. If a different transaction of the account uses that number first, deliver returns a
+// wrong-sequence error.
 func (a *Adapter) deliver(ctx context.Context, tx signedTx, origin chain.Origin) (chain.Receipt, *comet.TxResult, error) {
 	var (
 		result         *comet.TxResult

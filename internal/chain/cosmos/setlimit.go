@@ -22,7 +22,8 @@ var (
 
 func (v validator) isBonded() bool { return v.status == bondBonded && !v.jailed }
 
-// Excluded implements chain.ExclusionReporter. It compares the next block's set with the x/staking state that determined that set.
+// Excluded implements chain.ExclusionReporter. It looks for the validator in the next block's consensus set. That set
+// results from the state of x/staking comet.ChangeDelay blocks earlier, so the validator must have been bonded then.
 func (a *Adapter) Excluded(ctx context.Context, id chain.Identity) (excluded bool, err error) {
 	err = a.TryEndpoints(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
 		node, err := a.Status(ctx, endpoint)
@@ -58,7 +59,7 @@ func (a *Adapter) Candidates(ctx context.Context) (candidates []chain.SetMember,
 		case record.jailed || power == 0:
 		case len(record.pubKey) > 0:
 			candidates = append(candidates, chain.SetMember{Address: keys.Address(record.pubKey), PubKey: record.pubKey, Power: power})
-		case !record.isBonded():
+		case !record.isBonded(): // the key is not ed25519, so the candidate is listed without an address
 			candidates = append(candidates, chain.SetMember{Power: power})
 		}
 	}
@@ -87,8 +88,8 @@ func (a *Adapter) activeSetLimit(ctx context.Context, endpoint chain.Endpoint, s
 	if err != nil || countBonded(records) <= len(set.Members) || state.height < comet.ChangeDelay {
 		return limit, err
 	}
-	// There are more bonded validators than the set has. A validator that was bonded in the last block may simply not
-	// be in the set yet, so count the bonded validators in the earlier state that determined the set.
+	// The bonded validators outnumber the set's members. That does not prove a limit yet, because a newly bonded
+	// validator enters the set only after comet.ChangeDelay blocks. Count again in the state from which the set results.
 	earlierRecords, err := a.queryValidators(ctx, endpoint, set.Height-comet.ChangeDelay)
 	if size := len(set.Members); size > 0 && countBonded(earlierRecords) > size {
 		limit = setLimit{size, "consensus set size"}
@@ -105,7 +106,8 @@ func countBonded(records []validator) (count int) {
 	return count
 }
 
-// parseProviderLimit reads max_provider_consensus_validators; 0 for a version without it.
+// parseProviderLimit reads max_provider_consensus_validators. It returns 0 if the provider module is too old to have
+// that parameter.
 func parseProviderLimit(raw []byte) (limit int, err error) {
 	inner, err := bytesField(raw, fieldQueryResult)
 	if err != nil {

@@ -25,7 +25,7 @@ import (
 // signatures has about 4000 bytes.
 const MaxSignedFileSize = 64 << 10
 
-// SignedFile is a transaction that the command tx sign or tx multisign of a chain's CLI has written.
+// SignedFile is a signed transaction, as written by the command "tx sign" or "tx multisign" of a chain's CLI.
 type SignedFile struct {
 	text   []byte
 	tx     txJSON
@@ -33,7 +33,8 @@ type SignedFile struct {
 }
 
 // ParseSignedFile parses a file in UTF-8 or UTF-16, with or without a byte order mark. Its error is a fault.Config.
-// The error quotes at most a field's name, because a user may have passed a file with a private key by mistake.
+// The error does not quote the content, except for field names, because
+// a user may have passed a file with a private key by mistake.
 func ParseSignedFile(content []byte) (*SignedFile, error) {
 	file, err := parseSignedFile(content)
 	if err != nil {
@@ -81,7 +82,7 @@ func parseSignedFile(content []byte) (*SignedFile, error) {
 // JSON returns the transaction as compact JSON in UTF-8.
 func (f *SignedFile) JSON() []byte { return f.text }
 
-// Operator returns the validator address in the transaction's first message that has one.
+// Operator returns the first validator operator address (valoper) in the transaction's messages; empty if there is none.
 func (f *SignedFile) Operator() string {
 	for _, raw := range f.tx.Body.Messages {
 		var addresses struct {

@@ -43,6 +43,7 @@ type modeJSON struct {
 	} `json:"multi"`
 }
 
+// encode converts the signer to protobuf. Its errors are about the user's signed file, which they call "it".
 func (s signerJSON) encode() (message, error) {
 	if s.Mode.Multi != nil && uint64(len(s.Mode.Multi.Modes)) < s.Key.Threshold {
 		return nil, fmt.Errorf("it has %d of the %d signatures that the multisig account requires",

@@ -12,7 +12,7 @@ import (
 // jailed and unbonded validators. It queries one node and needs none of the chain's options.
 func StakedAddresses(ctx context.Context, client *comet.Client, endpoint chain.Endpoint) (addresses []string, err error) {
 	adapter := &Adapter{Nodes: &comet.Nodes{Client: client}}
-	validators, err := adapter.queryValidators(ctx, endpoint, 0)
+	validators, err := adapter.queryValidators(ctx, endpoint, atLatestHeight)
 	for _, record := range validators {
 		if len(record.pubKey) > 0 {
 			addresses = append(addresses, keys.Address(record.pubKey))

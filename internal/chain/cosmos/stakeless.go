@@ -13,8 +13,9 @@ import (
 // This file supports chains whose consensus set does not come from x/staking, such as proof-of-authority chains and
 // consumer chains. Rollcall calls them stakeless, and sends no transactions on them.
 
-// ValidatorSetOption is the chain option that specifies whether x/staking determines the consensus set. The user
-// configures it. If it were detected each time, one wrong response from a node could make Rollcall ignore every stake.
+// ValidatorSetOption is the chain option that specifies whether x/staking determines the consensus set. Rollcall does
+// not ask the chain on every use, because one wrong response from a node could then make it treat a proof-of-stake
+// chain as stakeless.
 const ValidatorSetOption = "validatorSet"
 
 // The values of ValidatorSetOption.
@@ -32,8 +33,8 @@ func IsStakeless(options map[string]string) bool {
 	return strings.TrimSpace(options[ValidatorSetOption]) == setFromConsensus
 }
 
-// checkStakeless is Check for a chain without staking. It compares only the address prefixes, which the queries of
-// x/slashing need.
+// checkStakeless does the work of Adapter.Check on a stakeless chain. It compares only the configured address prefixes
+// with those of the chain, because queries to x/slashing still need the right prefixes.
 func (a *Adapter) checkStakeless(ctx context.Context, endpoint chain.Endpoint) error {
 	problems, err := a.checkPrefixes(ctx, endpoint, nil)
 	if problems != nil {
@@ -44,8 +45,8 @@ func (a *Adapter) checkStakeless(ctx context.Context, endpoint chain.Endpoint) e
 }
 
 // detectStaking reads x/staking, and reports whether that module determines the consensus set. determinesSet is false
-// in three cases: the options specify so, the chain has no x/staking, or the module's validators are not those of the
-// set.
+// in three cases: the options declare the chain stakeless, the chain has no x/staking, or the module's validators
+// differ from the members of the consensus set.
 func (a *Adapter) detectStaking(ctx context.Context, endpoint chain.Endpoint) (staking stakingState, determinesSet bool, err error) {
 	if a.stakeless {
 		return staking, false, nil

@@ -16,7 +16,8 @@ import (
 const (
 	// maxSequenceAttempts limits the attempts when other transactions of the account use the sequence number first.
 	maxSequenceAttempts = 5
-	// maxStateChangeRetries limits the retries after a rejection that a concurrent state change may explain.
+	// maxStateChangeRetries limits the retries of a transaction that might have been rejected only because the chain's
+	// state changed after the transaction was planned.
 	maxStateChangeRetries = 2
 	// maxWaitBlocks is how many blocks the adapter waits for another transaction of the account, or for a
 	// node whose state is behind.
@@ -50,13 +51,13 @@ func (a *Adapter) simulator(op operator, origin chain.Origin) txExecutor {
 			return chain.Receipt{}, err
 		}
 		return chain.Receipt{}, a.TryEndpoints(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
-			spends, denom := txPlan.bondDenomCost, draft.feeDenom
+			stakeCost, denom := txPlan.bondDenomCost, draft.feeDenom
 			balance, err := a.queryBalance(ctx, endpoint, op.account, denom, atLatestHeight)
 			switch {
 			case err != nil:
 				return err
-			case denom == a.denom && spends.Sign() > 0:
-				return a.checkStakeAndFee(ctx, endpoint, op, balance, spends, draft.fee)
+			case denom == a.denom && stakeCost.Sign() > 0:
+				return a.checkStakeAndFee(ctx, endpoint, op, balance, stakeCost, draft.fee)
 			case balance.Cmp(draft.fee) < 0:
 				return a.insufficientFundsError(ctx, endpoint, op, denom, balance, draft.fee, fmt.Sprintf("the fee is %s%s", draft.fee, denom))
 			}
@@ -213,8 +214,9 @@ func (a *Adapter) resolveUnknownResult(ctx context.Context, planTx txPlanner, re
 			`enable the transaction index (tx_index.indexer = "kv") or store results (storage.discard_abci_responses = false)`)
 }
 
-// awaitSequence waits until the transaction that used the sequence number is in a block, so that the next
-// plan sees its changes. It gives up without an error, because a mempool can drop that transaction.
+// awaitSequence is called after another transaction of the account has taken the sequence number. It waits until a
+// block includes that transaction, so that the next plan sees its changes. After maxWaitBlocks it stops waiting without
+// an error, because the mempool might have dropped that transaction.
 func (a *Adapter) awaitSequence(ctx context.Context, op operator, rejection *ABCIError) error {
 	expected, ok := rejection.expectedSequence()
 	if !ok {

@@ -35,7 +35,7 @@ func (s settings) msgCreateValidator(op operator, moniker string, amount *big.In
 		addMessage(fieldCreateDescription, description).
 		addMessage(fieldCreateCommission, rates).
 		addString(fieldCreateMinSelfDelegation, s.minSelfDelegation.String()).
-		// Deprecated since SDK 0.50, but required by earlier versions.
+		// The delegator address is deprecated since SDK 0.50, but required by earlier versions.
 		addString(fieldCreateDelegator, op.account).
 		addString(fieldCreateValidator, op.valoper).
 		addMessage(fieldCreatePubKey, packAny(urlEd25519, message(nil).addBytes(fieldPubKeyKey, op.consensusKey))).
@@ -68,25 +68,25 @@ type unsignedTx struct {
 	chainID       string
 	msgs          []message
 	memo          string
-	timeoutHeight int64  // last height that may include the transaction
-	accountNumber uint64 // account number
+	timeoutHeight int64 // last height that may include the transaction
+	accountNumber uint64
 	sequence      uint64
 	keyType       string // type URL of the signer's key; empty for secp256k1
 	gas           uint64
-	fee           *big.Int // nil or zero: none
+	fee           *big.Int // nil or zero for a transaction without a fee
 	feeDenom      string
 }
 
 // signedTx is a transaction that is ready to be sent.
 type signedTx struct {
 	raw           []byte
-	signature     []byte // a part of raw
+	signature     []byte // the signature, which raw also contains
 	hash          string
 	signer        string // account address
 	sequence      uint64
 	timeoutHeight int64
-	// noTimeoutHeight is true if the transaction never expires. timeoutHeight is then not in the transaction, and only
-	// ends the adapter's wait.
+	// noTimeoutHeight is true if the encoded transaction has no timeout height, and so never expires. The field
+	// timeoutHeight is then only the height at which the adapter stops waiting for the transaction.
 	noTimeoutHeight bool
 }
 

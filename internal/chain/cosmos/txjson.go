@@ -59,8 +59,8 @@ func (tx txJSON) withMessages(msgs []message) unsignedTx {
 	return u
 }
 
-// jsonLayout maps the field numbers of a protobuf message to their JSON form. The JSON is derived from
-// the encoded message, so that a signer sees the values that are broadcast.
+// jsonLayout specifies how to convert a protobuf message to JSON, by field number. The JSON is derived from the encoded
+// message, so that the user who signs it sees exactly the values that will be broadcast.
 type jsonLayout map[protowire.Number]fieldLayout
 
 type fieldLayout struct {
@@ -100,7 +100,7 @@ func (l jsonLayout) jsonWith(object map[string]json.RawMessage, raw []byte) (jso
 	return json.Marshal(object)
 }
 
-// anyJSON converts a google.protobuf.Any with a message that the adapter sends.
+// anyJSON converts a google.protobuf.Any to JSON. It supports only the types that layoutOf lists.
 func anyJSON(raw []byte) (json.RawMessage, error) {
 	url, value, err := unpackAny(raw)
 	if err != nil {

@@ -20,7 +20,7 @@ import (
 // unbonding ends, so the unbonding time must be at least two block intervals.
 func (a *Adapter) checkUnbondingTime(ctx context.Context, endpoint chain.Endpoint, state validatorState, op operator) error {
 	delegatedByOthers := new(big.Int).Sub(state.record.tokens, state.selfDelegation)
-	if delegatedByOthers.Cmp(big.NewInt(1)) > 0 { // the conversion from shares can leave one token
+	if delegatedByOthers.Cmp(big.NewInt(1)) > 0 { // a single token can be a rounding error in the conversion from shares
 		return nil // other delegators keep the validator from being deleted
 	}
 	interval, err := a.shortestBlockInterval(ctx, endpoint, state.height)
@@ -33,8 +33,9 @@ func (a *Adapter) checkUnbondingTime(ctx context.Context, endpoint chain.Endpoin
 		WithAdvice("first raise the staking parameter unbonding_time to more than two block times, with a governance proposal")
 }
 
-// explainUnbonding adds the operator's unbonding tokens to an error about insufficient funds. That detail is
-// optional, so a failed query leaves the error unchanged.
+// explainUnbonding extends an error about insufficient funds: it adds how many of the operator's tokens are still
+// unbonding, and when they return. If they cover the missing amount, the result is a chain.TemporaryError. This
+// explanation is optional, so a failed query leaves the error unchanged.
 func (a *Adapter) explainUnbonding(ctx context.Context, endpoint chain.Endpoint, op operator, missing *big.Int, fundsErr *fault.Error) error {
 	entries, _, err := queryAs(ctx, a, endpoint, pathUnbonding, delegationRequest(op.account, op.valoper), atLatestHeight, parseUnbonding)
 	if err != nil || len(entries) == 0 {
@@ -52,7 +53,10 @@ func (a *Adapter) explainUnbonding(ctx context.Context, endpoint chain.Endpoint,
 		if returning.Cmp(missing) >= 0 {
 			endText := formatCompletionTime(entry.completionTime)
 			fundsErr = fundsErr.Because("%s%s is still unbonding, and returns to the account by itself at %s", returning, a.denom, endText)
-			return &chain.TemporaryError{Err: fundsErr.WithAdvice("rerun after %s, or %s", endText, fundsErr.Advice), Remaining: entry.completionTime.Sub(node.BlockTime)}
+			return &chain.TemporaryError{
+				Err:       fundsErr.WithAdvice("rerun after %s, or %s", endText, fundsErr.Advice),
+				Remaining: entry.completionTime.Sub(node.BlockTime),
+			}
 		}
 	}
 	return fundsErr.Because("%s%s is still unbonding, and returns to the account by itself at %s, but that is not enough",
@@ -72,12 +76,12 @@ func compareCompletionTime(x, y unbondingEntry) int {
 	return x.completionTime.Compare(y.completionTime)
 }
 
-// formatCompletionTime rounds up, so that an entry has ended at the printed time.
+// formatCompletionTime rounds up to a whole second, so that the unbonding is complete at the printed time.
 func formatCompletionTime(end time.Time) string { return end.Add(time.Second - 1).Format(time.RFC3339) }
 
-// shortestBlockInterval returns the shortest of the last few block intervals, because a longer interval may have been
-// a halt. It ignores the chain's first block, which has the genesis time. It returns 0 if the chain has fewer than two
-// other blocks.
+// shortestBlockInterval estimates the block time as the shortest of the last few block intervals. An average could be
+// distorted by a halt. The chain's first block is ignored, because it carries the genesis time. The result is 0 if
+// fewer than two usable blocks remain.
 func (a *Adapter) shortestBlockInterval(ctx context.Context, endpoint chain.Endpoint, height int64) (shortest time.Duration, err error) {
 	const blocks = 4
 	var previousTime time.Time
@@ -85,7 +89,7 @@ func (a *Adapter) shortestBlockInterval(ctx context.Context, endpoint chain.Endp
 		blockTime, err := a.BlockTime(ctx, endpoint, blockHeight)
 		var pruned chain.PrunedError
 		if errors.As(err, &pruned) && pruned.Lowest > blockHeight {
-			blockHeight = pruned.Lowest // the loop skips that block too, because it may be the chain's first
+			blockHeight = pruned.Lowest // resume after the node's lowest block, which might be the chain's first block
 			continue
 		}
 		if err != nil {

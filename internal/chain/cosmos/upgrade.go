@@ -46,6 +46,7 @@ func (a *Adapter) AppliedUpgrade(ctx context.Context, endpoint chain.Endpoint, n
 	return height, a.explainUpgrade(err)
 }
 
+// explainUpgrade rewrites the error of a query to x/upgrade if the chain lacks that module.
 func (a *Adapter) explainUpgrade(err error) error {
 	if isUnknownPath(err) {
 		return fault.New(fault.Config, "chain %s has %w, so there is no upgrade to wait for", a.ChainID(), chain.ErrNoUpgrades).

@@ -15,8 +15,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// This file finds out whether a vote can schedule an upgrade. x/gov executes a proposal's message only after
-// the vote, so a simulation of the proposal does not show that.
+// This file checks whether a governance proposal that passes can schedule an upgrade on the chain. Simulating the
+// proposal's submission cannot answer this, because x/gov executes the proposal's message only after the vote.
 
 const (
 	pathAuthority       = "/cosmos.upgrade.v1beta1.Query/Authority"
@@ -88,8 +88,8 @@ func (a *Adapter) requireMessagesEnabled(ctx context.Context, endpoint chain.End
 // Cosmos SDK 0.54 on; empty if it is not set.
 func parseAuthorityOverride(raw []byte) (string, error) {
 	text, err := nestedStringParser(fieldQueryResult, fieldConsensusAuthorityParams, fieldAuthorityParamsAuthority)(raw)
-	// CometBFT 1.0 has an encoded duration under the same field numbers, so a value that is not printable is no
-	// authority.
+	// CometBFT 1.0 uses the same field numbers for a duration. An encoded duration contains unprintable bytes, and an
+	// address does not, so treat an unprintable value as "not set".
 	if strings.ContainsFunc(text, func(r rune) bool { return r < ' ' || r > '~' }) {
 		return "", nil
 	}

@@ -93,7 +93,8 @@ func (f field) matches(num protowire.Number, typ protowire.Type) bool {
 	return f.number == num && f.wireType == typ
 }
 
-// bytesField returns a string, bytes or message field. It returns the last of several values, and nil if there is none.
+// bytesField returns the value of the field num, which must be a string, bytes or a message. If the field occurs several
+// times, it returns the last value. If the field is absent, it returns nil.
 func bytesField(raw []byte, num protowire.Number) (found []byte, err error) {
 	err = forEachField(raw, func(f field) error {
 		if f.matches(num, protowire.BytesType) {

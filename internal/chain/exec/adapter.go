@@ -25,7 +25,8 @@ import (
 // maxParallelCommands is how many commands run at the same time.
 const maxParallelCommands = 4
 
-// Adapter implements chain.Adapter by running a chain's command-line tool. It is safe for concurrent use.
+// Adapter implements chain.Adapter by running a chain's command-line tool, called "the tool" in this package.
+// It is safe for concurrent use.
 type Adapter struct {
 	*Config
 	chainID          string
@@ -239,7 +240,7 @@ func (a *Adapter) Commits(ctx context.Context, endpoint chain.Endpoint, from, to
 	return commits, errors.Join(errs...)
 }
 
-// queryCommit reads one commit. A validator of the set that the commit does not list is absent.
+// queryCommit reads the commit at height. A member of set counts as absent unless the commit lists its vote.
 func (a *Adapter) queryCommit(ctx context.Context, endpoint chain.Endpoint, height int64, set chain.Set) (parsed chain.Commit, err error) {
 	result, err := a.runCommand(ctx, &a.Commit, PlaceholderValues{ChainID: a.chainID, Node: string(endpoint), Height: height}, nil)
 	if err != nil {
@@ -319,31 +320,33 @@ func (a *Adapter) withLoadedKey(ctx context.Context, validatorKeys keys.Validato
 		return fault.New(fault.Config, "%s has no operator key, and the exec adapter cannot find an operator by its consensus key", validatorKeys.Source).
 			WithAdvice("store the operator key, or set the validator's operator address in spec.stake.validators")
 	}
-	address := keys.Address(validatorKeys.Consensus)
-	data := PlaceholderValues{ChainID: a.chainID, Address: address, PubKey: base64.StdEncoding.EncodeToString(validatorKeys.Consensus), Denom: a.Denom}
+	consensusHex := keys.Address(validatorKeys.Consensus)
+	placeholders := PlaceholderValues{
+		ChainID: a.chainID, Address: consensusHex, PubKey: base64.StdEncoding.EncodeToString(validatorKeys.Consensus), Denom: a.Denom,
+	}
 	dir, cleanup, err := makeHome()
 	if err != nil {
 		return err
 	}
 	defer cleanup()
-	data.Home, data.KeyFile = dir, filepath.Join(dir, keyFileName)
-	if err := os.WriteFile(data.KeyFile, validatorKeys.Operator, 0o600); err != nil {
+	placeholders.Home, placeholders.KeyFile = dir, filepath.Join(dir, keyFileName)
+	if err := os.WriteFile(placeholders.KeyFile, validatorKeys.Operator, 0o600); err != nil {
 		return fmt.Errorf("write the operator key to memory: %w", err)
 	}
-	if _, err := a.runCommand(ctx, &a.Key, data, validatorKeys.Operator); err != nil {
+	if _, err := a.runCommand(ctx, &a.Key, placeholders, validatorKeys.Operator); err != nil {
 		return fmt.Errorf("load the key in %s: %w", validatorKeys.Source, err)
 	}
-	cacheKey := sha256.Sum256(append([]byte(address), validatorKeys.Operator...))
+	cacheKey := sha256.Sum256(append([]byte(consensusHex), validatorKeys.Operator...))
 	a.mu.Lock()
 	id, cached := a.identities[cacheKey]
 	a.mu.Unlock()
 	if !cached {
-		id = chain.Identity{Address: address, PubKey: validatorKeys.Consensus}
-		for _, part := range []struct {
+		id = chain.Identity{Address: consensusHex, PubKey: validatorKeys.Consensus}
+		for _, derivation := range []struct {
 			command *Command
-			to      *string
+			target  *string
 		}{{&a.Account, &id.Account}, {&a.Operator, &id.Operator}} {
-			result, err := a.runCommand(ctx, part.command, data, validatorKeys.Operator)
+			result, err := a.runCommand(ctx, derivation.command, placeholders, validatorKeys.Operator)
 			if err != nil {
 				return fmt.Errorf("derive an address from the key in %s: %w", validatorKeys.Source, err)
 			}
@@ -352,14 +355,14 @@ func (a *Adapter) withLoadedKey(ctx context.Context, validatorKeys keys.Validato
 				return fault.New(fault.Chain, "%s %w: %q is not an address", result.description, chain.ErrInvalidResponse,
 					clip(redact(address, validatorKeys.Operator, "")))
 			}
-			*part.to = address
+			*derivation.target = address
 		}
 		a.mu.Lock()
 		a.identities[cacheKey] = id
 		a.mu.Unlock()
 	}
-	data.Account, data.Operator = id.Account, id.Operator
-	return use(data, id)
+	placeholders.Account, placeholders.Operator = id.Account, id.Operator
+	return use(placeholders, id)
 }
 
 // TryNodes implements chain.Nodes.
@@ -381,8 +384,8 @@ func (a *Adapter) queryRecord(
 	ctx context.Context, endpoint chain.Endpoint, node chain.Node, id chain.Identity,
 ) (stakingRecord chain.StakingRecord, exists bool, err error) {
 	stakingRecord = chain.StakingRecord{Status: chain.Unstaked, Tokens: "0", Height: node.Height}
-	data := PlaceholderValues{ChainID: a.chainID, Node: string(endpoint), Operator: id.Operator, Account: id.Account, Address: id.Address}
-	response, err := a.runCommand(ctx, &a.Config.Record, data, nil)
+	placeholders := PlaceholderValues{ChainID: a.chainID, Node: string(endpoint), Operator: id.Operator, Account: id.Account, Address: id.Address}
+	response, err := a.runCommand(ctx, &a.Config.Record, placeholders, nil)
 	if errors.Is(err, errNotFound) {
 		return stakingRecord, false, nil
 	}

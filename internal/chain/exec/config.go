@@ -26,12 +26,12 @@ type Config struct {
 	Program string `json:"program"`
 	// Timeout is the time limit of one command. The default is 20s.
 	Timeout metav1.Duration `json:"timeout,omitempty"`
-	// HaltAfter is how long a wait continues without a new block; on a slow chain, at least ten block
-	// times. The default is 90s.
+	// HaltAfter is how long the adapter waits for a new block before it considers the chain halted. If ten block
+	// intervals take longer, the adapter waits for ten block intervals instead. The default is 90s.
 	HaltAfter metav1.Duration `json:"haltAfter,omitempty"`
 	// TimeoutBlocks is the number of blocks during which a transaction is searched for and resent. The default is 20.
-	// {{.TimeoutHeight}} is the current height plus this number. It is higher if the tool is so slow that it uses up
-	// most of these blocks.
+	// {{.TimeoutHeight}} is the current height plus this number. If more than half of these blocks pass while the tool
+	// signs, the adapter signs again with a correspondingly higher {{.TimeoutHeight}}.
 	TimeoutBlocks int64 `json:"timeoutBlocks,omitempty"`
 	// ChangeDelay is the number of blocks between a transaction and its effect on the validator set.
 	// The default is 2, as in CometBFT.
@@ -44,15 +44,15 @@ type Config struct {
 	// StatusesWithoutStake does the same for a validator without stake.
 	Statuses             map[string]chain.Status `json:"statuses"`
 	StatusesWithoutStake map[string]chain.Status `json:"statusesWithoutStake"`
-	// SequenceMismatch matches the rejection of a transaction whose account sequence was already used.
-	// The adapter then signs the transaction again.
+	// SequenceMismatch is a regular expression that matches the rejection of a transaction whose account sequence was
+	// already used. The adapter then signs the transaction again.
 	SequenceMismatch string `json:"sequenceTrouble,omitempty"`
-	// AlreadySent matches the result of broadcasting a transaction that the node already has: the
-	// tool's error, or "code CODE: LOG".
+	// AlreadySent is a regular expression that recognizes the broadcast of a transaction that the node already has. It
+	// is matched against the tool's error output, or against the results of Broadcast in the form "code CODE: LOG".
 	AlreadySent string `json:"alreadySent,omitempty"`
 
-	// Key loads the operator's key, from {{.KeyFile}}, into {{.Home}}. Account and
-	// Operator then print the two addresses.
+	// Key imports the operator's key from {{.KeyFile}} into the tool's home directory, {{.Home}}. The commands Account
+	// and Operator then print that key's account address and validator operator address.
 	Key      Command `json:"key"`
 	Account  Command `json:"account"`
 	Operator Command `json:"operator"`
@@ -97,20 +97,22 @@ type Command struct {
 	Files map[string]string `json:"files,omitempty"`
 	// SaveAs is the file in {{.Home}} that receives the tool's output.
 	SaveAs string `json:"saveAs,omitempty"`
-	// Results are JSONPath expressions by the result's name.
+	// Results maps the name of each result, such as height, to the JSONPath expression that finds it in the output.
 	Results map[string]string `json:"results,omitempty"`
-	// NotFound matches the tool's error output when the queried object does not exist.
+	// NotFound is a regular expression that matches the tool's error output when the queried object does not exist.
 	NotFound string `json:"notFound,omitempty"`
 
-	name     string
-	results  map[string]*jsonpath.JSONPath
-	notFound *regexp.Regexp
+	// The method compile sets these fields.
+	name     string                        // the command's key in the YAML, for error messages
+	results  map[string]*jsonpath.JSONPath // the parsed form of Results
+	notFound *regexp.Regexp                // the compiled form of NotFound
 }
 
 // TxCommands is a sequence of commands that writes a signed transaction to {{.Home}}/signed.
 type TxCommands []Command
 
-// PlaceholderValues holds the values of the placeholders.
+// PlaceholderValues holds the values of the placeholders. Node is a chain node's RPC URL, and Address is a validator's
+// consensus address. There is one more placeholder, {{.Next}}, which is Height plus one.
 type PlaceholderValues struct {
 	ChainID, Node, Home, KeyFile string
 	Height, TimeoutHeight        int64
@@ -135,7 +137,7 @@ func (d PlaceholderValues) byName() map[string]string {
 
 var placeholderPattern = regexp.MustCompile(`\{\{\s*\.?([^{}]*?)\s*\}\}`)
 
-// fillPlaceholders replaces the placeholders of a text; compile has checked their names.
+// fillPlaceholders replaces the placeholders in text. Command.compile has already rejected unknown placeholders.
 func fillPlaceholders(text string, values map[string]string) string {
 	return placeholderPattern.ReplaceAllStringFunc(text, func(match string) string {
 		return values[placeholderPattern.FindStringSubmatch(match)[1]]
@@ -193,7 +195,7 @@ func parseConfig(options map[string]string) (*Config, error) {
 	check(config.VoteForBlock != "", "voteForBlock is missing")
 	for name, command := range map[string]struct {
 		*Command
-		needs []string
+		requiredResults []string
 	}{
 		"key": {&config.Key, nil}, "account": {&config.Account, nil}, "operator": {&config.Operator, nil},
 		"node": {&config.Node, []string{"chainID", "height"}}, "set": {&config.Set, []string{"pubKeys", "powers"}},
@@ -201,7 +203,7 @@ func parseConfig(options map[string]string) (*Config, error) {
 		"tx": {&config.Tx, []string{"height", "code"}}, "encode": {&config.Encode, nil}, "broadcast": {&config.Broadcast, []string{"code"}},
 	} {
 		check(command.Args != nil, "%s has no args", name)
-		for _, result := range command.needs {
+		for _, result := range command.requiredResults {
 			check(command.Results[result] != "", "%s has no result %s", name, result)
 		}
 		problems = append(problems, command.compile(name))

@@ -12,7 +12,8 @@
 //   - A transaction is signed before it is sent, so its hash can be reported and searched for, and
 //     the same bytes are resent after a lost response. The wait ends when the tool finds the
 //     transaction in a block with code 0.
-//   - The adapter queries the validator first, and does not resend a change that is already applied.
+//   - The adapter queries the validator first, and sends no transaction if the validator already has the
+//     requested state.
 //
 // The adapter cannot detect incorrect results from the tool. Each query starts a process, so
 // checking a network with many validators takes seconds.

@@ -33,6 +33,7 @@ const (
 	// minAPIKeyLength is the length from which a part of a node's URL is redacted as a possible API key.
 	minAPIKeyLength = 8
 
+	// The files in the tool's home directory that hold the operator key and the signed transaction.
 	keyFileName    = "operator.key"
 	signedFileName = "signed"
 )
@@ -86,26 +87,26 @@ func (l *limitedBuffer) Write(p []byte) (int, error) {
 }
 
 // runCommand runs a command. Its errors contain neither the given secret nor the credentials in the node's URL.
-func (a *Adapter) runCommand(ctx context.Context, command *Command, data PlaceholderValues, secret keys.Secret) (commandOutput, error) {
+func (a *Adapter) runCommand(ctx context.Context, command *Command, placeholders PlaceholderValues, secret keys.Secret) (commandOutput, error) {
 	description := a.Program + " " + command.name
-	if data.Node != "" {
-		description += " at " + chain.Endpoint(data.Node).String()
+	if placeholders.Node != "" {
+		description += " at " + chain.Endpoint(placeholders.Node).String()
 	}
-	if data.Home == "" { // a query loads no key, but tools still write settings to their home directory
+	if placeholders.Home == "" { // a query loads no key, but tools still write settings to their home directory
 		dir, cleanup, err := makeHome()
 		if err != nil {
 			return commandOutput{}, err
 		}
 		defer cleanup()
-		data.Home = dir
+		placeholders.Home = dir
 	}
-	values := data.byName()
+	values := placeholders.byName()
 	args := make([]string, len(command.Args))
 	for i, text := range command.Args {
 		args[i] = fillPlaceholders(text, values)
 	}
 	for name, text := range command.Files {
-		if err := os.WriteFile(filepath.Join(data.Home, name), []byte(fillPlaceholders(text, values)), 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(placeholders.Home, name), []byte(fillPlaceholders(text, values)), 0o600); err != nil {
 			return commandOutput{}, fmt.Errorf("%s: %w", description, err)
 		}
 	}
@@ -116,7 +117,7 @@ func (a *Adapter) runCommand(ctx context.Context, command *Command, data Placeho
 	cmd := osexec.CommandContext(commandCtx, a.Program, args...)
 	stdout, stderr := limitedBuffer{onExceeded: kill}, limitedBuffer{onExceeded: kill}
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
-	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + data.Home}
+	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + placeholders.Home}
 	for _, name := range []string{"SSL_CERT_DIR", "SSL_CERT_FILE"} { // CA certificates for https endpoints
 		if v := os.Getenv(name); v != "" {
 			cmd.Env = append(cmd.Env, name+"="+v)
@@ -125,10 +126,10 @@ func (a *Adapter) runCommand(ctx context.Context, command *Command, data Placeho
 	killAsGroup(cmd)
 	cmd.WaitDelay = killDelay
 	err := cmd.Run()
-	redacted := func(b *limitedBuffer) string { return redact(b.buffer.String(), secret, data.Node) }
+	redacted := func(b *limitedBuffer) string { return redact(b.buffer.String(), secret, placeholders.Node) }
 	var errorText string
 	if err != nil {
-		// Redact before truncating: a truncated word of a key would no longer match.
+		// Redact before truncating, because redact would not recognize a secret that the truncation has cut in two.
 		errorText = strings.TrimSpace(redacted(&stderr) + " " + tailOf(redacted(&stdout)))
 	}
 	var exit *osexec.ExitError
@@ -152,7 +153,7 @@ func (a *Adapter) runCommand(ctx context.Context, command *Command, data Placeho
 	}
 	out := commandOutput{command: command, description: description, text: stdout.buffer.Bytes()}
 	if command.SaveAs != "" {
-		if err := os.WriteFile(filepath.Join(data.Home, command.SaveAs), out.text, 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(placeholders.Home, command.SaveAs), out.text, 0o600); err != nil {
 			return commandOutput{}, fmt.Errorf("%s: %w", description, err)
 		}
 	}
@@ -257,7 +258,7 @@ func redact(text string, secret keys.Secret, nodeURL string) string {
 	}
 	for word := range strings.FieldsSeq(string(secret)) {
 		pattern := regexp.QuoteMeta(strings.TrimPrefix(word, "0x"))
-		if len(word) < 16 { // a mnemonic's word, which may also be a part of other words
+		if len(word) < 16 { // a mnemonic's word, not a hex key: match only the whole word, so that "act" does not redact "transaction"
 			pattern = `\b` + pattern + `\b`
 		}
 		text = regexp.MustCompile("(?i)"+pattern).ReplaceAllString(text, "[redacted]")
@@ -265,8 +266,10 @@ func redact(text string, secret keys.Secret, nodeURL string) string {
 	return text
 }
 
+// tailOf returns the last maxQuotedLength bytes of s.
 func tailOf(s string) string { return strings.ToValidUTF8(s[max(0, len(s)-maxQuotedLength):], "") }
 
+// clip prepares output for an error message: it joins the lines, and keeps only the beginning.
 func clip(s string) string {
 	return fault.Truncate(strings.Join(strings.Fields(s), " "), maxQuotedLength)
 }

@@ -19,9 +19,10 @@ import (
 const (
 	// maxSequenceAttempts limits the attempts when other transactions of the account use the sequence number first.
 	maxSequenceAttempts = 5
-	pollInterval        = 300 * time.Millisecond
+	// pollInterval is the pause between two queries while the adapter waits for a block.
+	pollInterval = 300 * time.Millisecond
 
-	// The values of the parameter send of transact.
+	// signOnly and signAndSend name the values of transact's last argument, send.
 	signOnly    = false
 	signAndSend = true
 )
@@ -154,11 +155,11 @@ func (a *Adapter) attempt(
 	return sent, nil
 }
 
-// signedTx is a transaction in the tool's home directory. It has no hash if there is nothing to do.
+// signedTx describes the signed transaction that the tool has written to its home directory.
 type signedTx struct {
-	data    PlaceholderValues
-	detail  string
-	expires bool
+	data    PlaceholderValues // the values with which it was signed; Hash is empty if no transaction is needed
+	detail  string            // one line for the receipt
+	expires bool              // true if the transaction has a timeout height
 	// blocksSpent is how many blocks the chain made while the tool signed.
 	blocksSpent int64
 }
@@ -194,7 +195,7 @@ func (a *Adapter) sign(
 		}
 		data.Hash = fmt.Sprintf("%X", sha256.Sum256(raw))
 		tx.data = data
-		if nodeAfter, err := a.Node(ctx, endpoint); err == nil { // on an error, continue: another node can still receive the transaction
+		if nodeAfter, err := a.Node(ctx, endpoint); err == nil { // ignore an error, because another node can still take the transaction
 			tx.blocksSpent = nodeAfter.Height - node.Height
 		}
 		return nil
@@ -268,7 +269,7 @@ func (a *Adapter) Outcome(ctx context.Context, tx chain.InFlightTx) (chain.TxOut
 	return chain.OutcomeByHash(ctx, a, tx, a.txFinder(ctx, data, nil))
 }
 
-// setsTimeout reports whether a command gives its transaction the timeout height.
+// setsTimeout reports whether a command uses the placeholder {{.TimeoutHeight}}, so that its transaction expires.
 func setsTimeout(command Command) bool {
 	texts := slices.AppendSeq(slices.Clone(command.Args), maps.Values(command.Files))
 	return slices.ContainsFunc(texts, func(text string) bool {
@@ -280,8 +281,8 @@ func setsTimeout(command Command) bool {
 
 // rejectionText returns the code and the log of a transaction's result; empty for code 0.
 func rejectionText(result commandOutput) (string, error) {
-	const required = false
-	code, err := result.resultNumber("code", required)
+	const optional = false
+	code, err := result.resultNumber("code", optional)
 	if err != nil || code == 0 {
 		return "", err
 	}

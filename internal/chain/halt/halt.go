@@ -1,9 +1,9 @@
-// Package halt defines after how long without a block a chain counts as halted.
+// Package halt defines how long a chain must go without a new block to count as halted.
 //
 // There are two thresholds. Code that waits for a block gives up at the shorter threshold, Suspected, and needs only
-// one node's view for that. The ValidatorNetwork's status and the live view report a halt only at the longer
-// threshold, Confirmed, after several nodes were queried. A chain whose nodes wait for timeout_commit or for a
-// transaction is not halted, however long that takes.
+// one node's view for that. The ValidatorNetwork's status and the kubectl plugin report a halt only at the longer
+// threshold, Confirmed, after several nodes were queried. A chain is never considered halted while its nodes pause on
+// purpose: for timeout_commit, or for a transaction if the chain creates no empty blocks.
 package halt
 
 import "time"
@@ -20,16 +20,18 @@ var (
 	Suspected = Threshold{minDuration: 10 * time.Second, minIntervals: 10}
 	// Confirmed is the threshold for reporting a halt. Its minimum duration covers several absent proposers in a row,
 	// and a small difference between the local clock and the validators' clocks. It has one interval more than
-	// Suspected, because a CometBFT block carries the time of the votes for its predecessor.
+	// Suspected, because a new CometBFT block already looks one interval old: its timestamp comes from the votes for
+	// the previous block.
 	Confirmed = Threshold{minDuration: 30 * time.Second, minIntervals: 11}
 )
 
-// minDurationWithoutPhase is the minimum threshold for chains whose nodes do not report their consensus step. Such a
-// chain may change from a block every second to a block every minute without any sign.
+// minDurationWithoutPhase is the minimum threshold for chains whose nodes do not report their consensus phase, such as
+// the wait for timeout_commit. It is long, because on such a chain a deliberate pause looks like a halt, for example
+// when the block interval changes from a second to a minute.
 const minDurationWithoutPhase = 90 * time.Second
 
 // MinDuration returns the minimum of the threshold, whatever the block interval. reportsPhase is true if the nodes
-// report their consensus step (see chain.PhaseReporter).
+// report their consensus phase (see chain.PhaseReporter).
 func (t Threshold) MinDuration(reportsPhase bool) time.Duration {
 	if reportsPhase {
 		return t.minDuration

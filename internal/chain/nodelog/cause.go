@@ -18,11 +18,13 @@ var (
 	stackLine = regexp.MustCompile(`^\s|^$|^goroutine \d|^created by |^[\w./@%*()\[\]-]+\(.*\)$|^runtime stack:|^\[signal |^\.\.\..* elided|^\w+ +0x[0-9a-f]+$|^PC=0x|^signal arrived `)
 	// noise matches other lines that never explain a crash: usage text, a wrapper's report of the exit, and info or debug logs.
 	noise = regexp.MustCompile(`^(Usage|Flags|Global Flags|Aliases):$|^(Use|Run) ["'].*--help["']|^(Error: )?exit status \d+$|\b(INF|DBG)\b|^[ID]\[|(?i:"level":"(info|debug)")`)
-	// usageHead matches the part of cobra's usage text that may have lines without indentation.
+	// usageHead matches cobra's usage text from "Usage:" to "Flags:". That part is removed as a whole, because it can have
+	// unindented lines that look like errors. The rest of the usage text is indented, so stackLine matches it.
 	usageHead = regexp.MustCompile(`(?ms)^Usage:$.*?\nFlags:$`)
 )
 
-// fatalKinds are the messages that explain a crash wherever they appear in the log, the most specific first.
+// fatalKinds are the kinds of messages that explain a crash, wherever they appear in the log. They are grouped by
+// priority: causeLine searches the whole log for one group before it tries the next group.
 var fatalKinds = [][]Kind{{BinaryTooNew, UpgradeNeeded}, {Panic}, {ConsensusFailure}}
 
 // CleanLine removes colors, the stack trace and the logger's quoting from a line.
@@ -84,8 +86,9 @@ func causeLine(output string) string {
 	return lines[len(lines)-1]
 }
 
-// unquoteRest decodes text that begins inside a quoted log attribute, and drops what follows the
-// attribute. Any other text is returned unchanged.
+// unquoteRest unescapes text that was cut from the middle of a quoted log attribute, and drops everything after the
+// closing quote or the first line break. For example, `UPGRADE \"v2\" NEEDED" module=x` becomes `UPGRADE "v2" NEEDED`.
+// Text without a closing quote, or without escaped quotes, is returned unchanged.
 func unquoteRest(text string) string {
 	quoted, err := strconv.QuotedPrefix(`"` + text)
 	if err != nil || !strings.Contains(quoted, `\"`) {
@@ -96,7 +99,7 @@ func unquoteRest(text string) string {
 	return line
 }
 
-// PanicValue returns the text with which a process has panicked; empty if its output has another cause.
+// PanicValue returns the panic message in a crashed process's output; empty if the crash was not caused by a panic.
 func PanicValue(output string) string {
 	_, value, _ := strings.Cut(CrashCause(output), "panic: ")
 	value, _, _ = strings.Cut(value, " [recovered")

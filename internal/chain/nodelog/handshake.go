@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// storeHeight matches the plain, the colored and the JSON form of the line that CometBFT logs at the
-// level info before it replays a block.
+// storeHeight matches the field storeHeight of "ABCI Replay Blocks", an info message that CometBFT logs at startup. It
+// accepts the plain, the colored and the JSON log format.
 var storeHeight = regexp.MustCompile(`storeHeight(?:\x1b\[[0-9;]*m|[":= ])+(\d+)`)
 
 // HeightAtStartup returns the last block that a node had in its block store when it started. It reads the height from

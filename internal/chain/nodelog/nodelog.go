@@ -15,16 +15,16 @@ type Kind int
 
 // The kinds of log lines.
 const (
-	Unrecognized Kind = iota
-	Error
-	Panic
-	ConsensusFailure // consensus has stopped, but the process continues
-	StateSyncFailure // state sync has failed, but the process continues
-	SignerMissing    // the remote signer did not connect
-	HaltReached      // halt-height or halt-time
-	BinaryTooOld     // the data is already upgraded
-	BinaryTooNew     // the node has not reached the upgrade's height
-	UpgradeNeeded    // the node has halted at an upgrade's height
+	Unrecognized     Kind = iota // none of the kinds below
+	Error                        // a command has failed with "Error: ..."
+	Panic                        // a Go panic, or a fatal error of the runtime
+	ConsensusFailure             // consensus has stopped, but the process continues
+	StateSyncFailure             // state sync has failed, but the process continues
+	SignerMissing                // the remote signer did not connect
+	HaltReached                  // the node has reached its configured halt-height or halt-time
+	BinaryTooOld                 // the old binary was started on data that is already upgraded
+	BinaryTooNew                 // the new binary was started before the upgrade's height
+	UpgradeNeeded                // the node has halted at an upgrade's height
 )
 
 // patterns match the messages of the Go runtime, CometBFT and the Cosmos SDK. Loggers may escape the quotes.
@@ -34,16 +34,17 @@ var patterns = [...]*regexp.Regexp{
 	ConsensusFailure: regexp.MustCompile(consensusFailure),
 	StateSyncFailure: regexp.MustCompile(`State sync failed|Failed to (?:bootstrap node with new state|store last seen commit|switch to block sync)`),
 	SignerMissing:    regexp.MustCompile(`can't get pubkey|error with private validator socket client`),
-	// "halting node per configuration" is the wording before Cosmos SDK 0.50, whose nodes still execute the block at
-	// the halt height. The height of that message is not captured, because it does not prove that the node stopped
-	// before an upgrade's block.
+	// "halting node per configuration" is the wording before Cosmos SDK 0.50. Those older versions execute the block at
+	// the halt height before they stop. The pattern captures no height from their message, because that height would
+	// wrongly suggest that the node stopped before the upgrade's block.
 	HaltReached:   regexp.MustCompile(`halt per configuration(?: height (?P<height>\d+))?|halting node per configuration`),
 	BinaryTooOld:  regexp.MustCompile(`(?:wrong app version \d+, )?upgrade handler is missing(?: for (?P<upgrade>.+?) upgrade plan)?`),
 	BinaryTooNew:  regexp.MustCompile(`BINARY UPDATED BEFORE TRIGGER(?:! UPGRADE \\*"(?P<upgrade>.+?)\\*")?`),
 	UpgradeNeeded: regexp.MustCompile(`UPGRADE \\*"(?P<upgrade>.+?)\\*" NEEDED at(?: height:? *(?P<height>\d+))?`),
 }
 
-// keywords has a substring of every pattern. Testing them first avoids the regular expressions for nearly all lines.
+// keywords is a fast filter: every line that matches one of the patterns contains one of these strings. Parse can
+// therefore skip the regular expressions for nearly all lines.
 var keywords = []string{
 	"UPGRADE", "BINARY", "upgrade", "per configuration", "pubkey", "socket client", "FAILURE", "sync failed",
 	"Failed to ", "panic: ", "fatal error: ", "Error: ",
@@ -57,7 +58,7 @@ type Message struct {
 	Offset  int    // byte offset of the message in its line
 }
 
-// Parse returns the message of the highest kind in a line; the zero value if there is none.
+// Parse returns the most specific known message in a line (see Kind), or the zero value if there is none.
 func Parse(line string) Message {
 	if !containsAny(line, keywords) {
 		return Message{}
@@ -111,8 +112,8 @@ func DataUnreadable(log string) bool { return unreadableData.MatchString(log) }
 // MigrationStarted reports whether x/upgrade has started an upgrade handler.
 func MigrationStarted(log string) bool { return strings.Contains(log, migrationStart) }
 
-// SinceMigration returns a log from the start of its last upgrade handler on, or the whole log if it
-// shows none.
+// SinceMigration returns the part of a log that begins where x/upgrade last started an upgrade handler. If no handler
+// has started, it returns the whole log and false.
 func SinceMigration(log string) (rest string, found bool) {
 	start := strings.LastIndex(log, migrationStart)
 	return log[max(0, start):], start >= 0

@@ -6,7 +6,8 @@ import "strings"
 // at startup.
 type SignerWait int
 
-// The states. The zero value means that nothing was logged yet, or that the log level hides these lines.
+// The states of the wait. The zero value means that the log does not mention the signer yet, or that the log level
+// hides such lines.
 const (
 	SignerAwaited SignerWait = iota + 1
 	SignerConnected

@@ -7,7 +7,8 @@ import (
 	"strings"
 )
 
-// StateSync is the progress of a state sync, parsed from CometBFT's log. The RPC shows only height 0 meanwhile.
+// StateSync is the progress of a state sync, parsed from CometBFT's log. The node's RPC cannot provide it:
+// during a state sync, the RPC only reports height 0.
 type StateSync struct {
 	Searching bool // the node is discovering snapshots, and has not accepted one
 	Offered   bool // a peer has offered a snapshot
@@ -53,8 +54,9 @@ func numberIn(line string, field *regexp.Regexp, fallback int) int {
 // IsRestoring reports whether the node fetches or applies the chunks of a snapshot.
 func (s *StateSync) IsRestoring() bool { return !s.Searching && s.Total+s.Chunks > 0 }
 
-// DescribeProgress describes the progress of an accepted snapshot. The Cosmos SDK acknowledges a chunk once it is on the disk,
-// but the last chunk only after the whole import.
+// DescribeProgress describes the progress of an accepted snapshot. The Cosmos SDK reports each chunk as applied once it
+// is on the disk, except for the last chunk, which it reports only after importing the whole snapshot. If only the last
+// chunk is missing, the node is therefore described as importing.
 func (s *StateSync) DescribeProgress() string {
 	switch {
 	case s.Total == 0:

@@ -20,19 +20,19 @@ import (
 
 // optionDefaults lists every option with its default value.
 var optionDefaults = map[string]string{
-	// Comma-separated relay chain IDs. A stake message must list some, although validators do not use them.
+	// Comma-separated relay chain IDs. A stake message must list at least one ID, although validators serve no relays.
 	"relayChains": "0001",
 	// The validator's host:port. For the first pod, {id} is 001 and {ordinal} is 0.
 	"serviceURL": "validator-{id}-pocket:42069",
-	// Validators with a lower StatefulSet ordinal are never staked or unstaked.
+	// The number of genesis validators. They have the lowest StatefulSet ordinals, and are never staked or unstaked.
 	"genesisValidators": "0",
 	// Whether the nodes remove an unstaked validator from the consensus set.
 	"unstakedLeave": "false",
-	// Whether the nodes apply a stake of a validator that has unstaked.
+	// Whether the nodes let a validator stake again after it has unstaked.
 	"restake": "false",
 	// A validator counts as signing if one of this many recent blocks has its signature.
 	"signatureWindow": "4",
-	// A wait fails after this long without a block, but after at least ten block times.
+	// How long to wait for a block before the chain counts as halted. The wait lasts at least ten block intervals.
 	"haltAfter": "90s",
 	// The number of blocks for which the adapter waits for a transaction.
 	"txTimeoutBlocks": "20",
@@ -44,12 +44,12 @@ type Adapter struct {
 	endpoints []chain.Endpoint
 	http      *http.Client
 
-	// The parsed options; see defaults.
+	// The parsed options; see optionDefaults.
 	relayChains       []string
 	serviceURL        string
 	genesisValidators int
-	unstakedLeaveSet  bool
-	supportsRestake   bool
+	unstakedLeaveSet  bool // the option unstakedLeave: true if unstaked validators leave the consensus set
+	supportsRestake   bool // the option restake
 	signatureWindow   int64
 	haltAfter         time.Duration
 	txTimeoutBlocks   int64
@@ -58,7 +58,7 @@ type Adapter struct {
 var _ chain.Adapter = (*Adapter)(nil)
 
 // New returns an adapter for the network chainID (the network_id of its blocks), whose nodes serve RPC at
-// endpoints. defaults lists the options, which are all optional. An error is a fault.Config that lists every
+// endpoints. optionDefaults lists the options, which are all optional. An error is a fault.Config that lists every
 // problem. New sends no request.
 func New(options map[string]string, chainID string, endpoints []chain.Endpoint) (*Adapter, error) {
 	parser := chain.NewOptionParser(options, optionDefaults)
@@ -254,8 +254,8 @@ func (a *Adapter) Record(ctx context.Context, id chain.Identity) (result chain.S
 	return result, err
 }
 
-// readRecord reads a validator's staking record. unstakingHeight is the height at which the validator leaves or has
-// left. It is notUnstaking if the validator has not unstaked, and 0 if the validator does not exist.
+// readRecord reads a validator's staking record. unstakingHeight is the height at which the validator's unstaking
+// ends or has ended. It is notUnstaking if the validator has not unstaked, and 0 if the validator does not exist.
 func (a *Adapter) readRecord(
 	ctx context.Context, endpoint chain.Endpoint, node chain.Node, address, publicKey string,
 ) (result chain.StakingRecord, unstakingHeight int64, err error) {

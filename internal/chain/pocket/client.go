@@ -38,6 +38,7 @@ var (
 // codePattern matches the code and the message in a node's error response.
 var codePattern = regexp.MustCompile(`^CODE: (\d+), ERROR: (.*)$`)
 
+// Error codes of a Pocket node.
 const (
 	codeInvalidSignature = 10
 	codeInvalidProtobuf  = 26
@@ -58,7 +59,7 @@ type validatorRow struct {
 	upperAddress    string
 }
 
-// validate validates a row, and fills decodedKey and upperAddress.
+// validate checks that a row is complete and consistent, and sets decodedKey and upperAddress.
 func (r *validatorRow) validate() error {
 	key, err := hex.DecodeString(r.PublicKey)
 	if err != nil || len(key) != 32 {
@@ -101,9 +102,11 @@ type block struct {
 	timestamp time.Time // parsed Header.Timestamp
 }
 
-// call sends a request to a node, and decodes the response into the argument into. That is nil if the response must be
-// empty, a *string for the plain text of the version, and otherwise the target of JSON decoding.
-func (a *Adapter) call(ctx context.Context, endpoint chain.Endpoint, method, path string, request, into any) error {
+// call sends a request to a node, and stores the response in result. The type of result selects the expected response:
+//   - nil: an empty response.
+//   - *string: the node's version, as plain text.
+//   - any other pointer: JSON.
+func (a *Adapter) call(ctx context.Context, endpoint chain.Endpoint, method, path string, request, result any) error {
 	base, err := comet.ParseEndpoint(endpoint)
 	if err != nil {
 		return err
@@ -157,7 +160,7 @@ func (a *Adapter) call(ctx context.Context, endpoint chain.Endpoint, method, pat
 	if response.StatusCode != http.StatusOK {
 		return classifyError(description, response.StatusCode, strings.TrimSpace(string(raw)))
 	}
-	switch version := into.(type) {
+	switch version := result.(type) {
 	case nil: // a broadcast, which has an empty response
 		if len(bytes.TrimSpace(raw)) != 0 {
 			return invalid("expected an empty response")
@@ -168,7 +171,7 @@ func (a *Adapter) call(ctx context.Context, endpoint chain.Endpoint, method, pat
 			return invalid("expected a version")
 		}
 	default:
-		if err := json.Unmarshal(raw, into); err != nil {
+		if err := json.Unmarshal(raw, result); err != nil {
 			return invalid("unexpected or malformed JSON")
 		}
 	}
@@ -249,7 +252,7 @@ func (a *Adapter) queryValidator(ctx context.Context, endpoint chain.Endpoint, a
 	return row, nil
 }
 
-// queryValidators returns all rows as they were after the block of height.
+// queryValidators returns the whole validator table, as it was after the block at height.
 func (a *Adapter) queryValidators(ctx context.Context, endpoint chain.Endpoint, height int64) (rows []validatorRow, err error) {
 	const path = "/v1/query/validators"
 	for page := 1; page <= maxPages; page++ {

@@ -24,7 +24,8 @@ type plannedChange struct {
 	detail string
 }
 
-// localNetID returns the number that Pocket's LocalNet gives the validator with a StatefulSet ordinal: 001 for 0.
+// localNetID converts a StatefulSet ordinal to the validator's ID in LocalNet, Pocket's development network. For
+// example, ordinal 0 has the ID 001.
 func localNetID(ordinal int) string { return fmt.Sprintf("%03d", ordinal+1) }
 
 // planStake checks a stake against one node's state, and signs its transaction.
@@ -105,12 +106,13 @@ func (a *Adapter) planUnstake(
 	if err != nil {
 		return planned, err
 	}
-	// The balance is part of the nonce, so that an unstake after a later stake has other bytes.
+	// A node applies the same bytes only once. If the validator stakes again and then unstakes a second time, that
+	// transaction needs a different nonce. The nonce therefore depends on the balance, which each fee changes.
 	tx := operator.sign(typeUnstake, operator.unstakeMessage(), deriveNonce("unstake", a.chainID, addr, record.Tokens, balance))
 	return plannedChange{tx: tx, height: node.Height, detail: "unstaked validator " + addr}, nil
 }
 
-// checkBalance checks that an account can pay stake, and the fee that the chain parameter feeParam specifies.
+// checkBalance checks that an account can pay the stake plus a fee. feeParam names the chain parameter that holds the fee.
 func (a *Adapter) checkBalance(ctx context.Context, endpoint chain.Endpoint, addr string, stake uint64, feeParam string) error {
 	balance, err := a.queryBalance(ctx, endpoint, addr)
 	if err != nil {
@@ -206,7 +208,8 @@ func (a *Adapter) deliver(ctx context.Context, operator signer, planned plannedC
 			if errors.Is(err, errCommitted) {
 				return true, nil
 			}
-			return fault.HasCode(err, fault.Transient) && !chain.IsDialError(err), err
+			mayHaveSent := fault.HasCode(err, fault.Transient) && !chain.IsDialError(err)
+			return mayHaveSent, err
 		},
 	}, origin)
 }
@@ -236,8 +239,8 @@ func (a *Adapter) txFinder(ctx context.Context, sent chain.InFlightTx) func(chai
 }
 
 // Outcome implements chain.Adapter. The transactions have neither a sequence nor a timeout height.
-// Each searched block costs a request, so the search ends txTimeoutBlocks after tx.Until. A transaction
-// that is included later stays pending, but the validator's record shows its result.
+// Each searched block costs a request, so the search ends txTimeoutBlocks after tx.Until. If a block
+// includes the transaction even later, Outcome keeps reporting it as pending, and only Record shows its effect.
 func (a *Adapter) Outcome(ctx context.Context, tx chain.InFlightTx) (chain.TxOutcome, error) {
 	find := a.txFinder(ctx, tx)
 	return chain.OutcomeByHash(ctx, a, tx, func(endpoint chain.Endpoint, height int64) (*chain.TxResult, error) {

@@ -23,7 +23,7 @@ type Power struct {
 // HasQuorum reports whether the live power is enough to commit blocks: 3L > 2T.
 func (p Power) HasQuorum() bool { return 3*p.Live > 2*p.Total }
 
-// Margin returns how much live power may fail before the chain halts; negative if it has no quorum.
+// Margin returns how much live power can be lost before the chain halts; negative if it has no quorum.
 func (p Power) Margin() int64 {
 	// The margin is the largest m with 3(L-m) > 2T, that is, with 3m <= 3L - 2T - 1.
 	surplus := 3*p.Live - 2*p.Total - 1
@@ -38,21 +38,21 @@ func (p Power) String() string {
 	return fmt.Sprintf("%d of %d voting power is signing; more than %d is required", p.Live, p.Total, 2*p.Total/3)
 }
 
-// MayStake reports whether new validators with the power joining may enter the set. They may fail to sign, so the
-// current live power alone must be a quorum of the larger set.
+// MayStake reports whether it is safe to add validators to the set. joining is their total power. They might fail to
+// sign, so the current live power alone must be a quorum of the larger set.
 func (p Power) MayStake(joining int64) bool { return 3*p.Live > 2*(p.Total+joining) }
 
-// Without returns the set without a part of it.
+// Without returns the power that remains after part is subtracted.
 func (p Power) Without(part Power) Power { return Power{p.Total - part.Total, p.Live - part.Live} }
 
-// Replace returns the set after the power leaving has left, and the power admitted has joined. The admitted power
-// counts as not signing.
+// Replace returns the set's power after some validators have left and others have joined. leaving and admitted are the
+// powers of these two groups. The admitted validators are assumed not to sign.
 func (p Power) Replace(leaving Power, admitted int64) Power {
 	return Power{p.Total - leaving.Total + admitted, p.Live - leaving.Live}
 }
 
-// MayUnstake reports whether validators with the power leaving may leave the set. admitted is the power of the
-// inactive validators that take their place. failing is the live power that is assumed to fail right afterwards.
+// MayUnstake reports whether it is safe to remove validators from the set. leaving is their power. admitted is the power
+// of the inactive validators that take their place. failing is the live power that is assumed to fail right afterwards.
 //
 // The current set needs a quorum until the change is effective, and at most a third of its power may leave. The new
 // set needs a quorum too. The exception is a change that cannot make things worse: the leaving validators do not sign,
@@ -65,10 +65,11 @@ func (p Power) MayUnstake(leaving Power, admitted, failing int64) bool {
 	return harmless || p.Replace(leaving, admitted).Without(Power{Live: failing}).HasQuorum()
 }
 
-// MayStop reports whether the node of a validator with the given power may be stopped while its key stays in the set.
+// MayStop reports whether the chain keeps its quorum if validators with the given total power stop signing, but stay
+// in the set.
 func (p Power) MayStop(power int64) bool { return 3*(p.Live-power) > 2*p.Total }
 
-// StopBatchSize returns how many of the nodes with these powers, in order, may be stopped at the same time.
+// StopBatchSize returns the largest n for which it is safe to stop the nodes with powers[:n] at the same time.
 // otherPowers are the powers of the remaining signers.
 //
 // A single node may stop if the chain keeps its quorum. Several nodes may stop only if the quorum also survives
@@ -88,7 +89,7 @@ func (p Power) StopBatchSize(powers, otherPowers []int64, failureBudget int) int
 	return len(powers)
 }
 
-// StakeBatchSize returns how many of the validators with these powers, in order, may join at the same time.
+// StakeBatchSize returns the largest n for which it is safe to add the validators with powers[:n] at the same time.
 func (p Power) StakeBatchSize(powers []int64) int {
 	var joiningPower int64
 	for i, power := range powers {
@@ -100,9 +101,9 @@ func (p Power) StakeBatchSize(powers []int64) int {
 	return len(powers)
 }
 
-// UnstakeBatchSize returns how many of the leaving validators, in order, may leave at the same time. remaining are the
-// powers of the validators that stay in the set. waiting are the powers of the inactive validators that would take a
-// free slot. failureBudget is how many of the strongest remaining validators are assumed to fail.
+// UnstakeBatchSize returns how many validators, from the start of leaving, can safely leave the set at the same time.
+// remaining lists the powers of the validators that stay in the set. waiting lists the powers of the inactive validators
+// that would take a free slot. failureBudget is how many of the strongest remaining validators are assumed to fail.
 func (p Power) UnstakeBatchSize(leaving []Power, remaining, waiting []int64, failureBudget int) int {
 	for i := range leaving {
 		stayingPowers := slices.Clone(remaining)
@@ -128,7 +129,7 @@ func OccupiedSlots(validators []Power) (count int) {
 	return count
 }
 
-// Sum adds the parts of a set up.
+// Sum returns the combined power of several parts of a set.
 func Sum(parts []Power) (sum Power) {
 	for _, p := range parts {
 		sum.Total, sum.Live = sum.Total+p.Total, sum.Live+p.Live
@@ -136,8 +137,8 @@ func Sum(parts []Power) (sum Power) {
 	return sum
 }
 
-// ToleratedFailures returns how many of the validators with these live powers may fail, strongest first,
-// before the chain halts.
+// ToleratedFailures returns how many validators can fail without halting the chain. livePowers lists the powers of the
+// signing validators. It assumes the worst case, in which the strongest validators fail first.
 func (p Power) ToleratedFailures(livePowers []int64) (count int) {
 	descending := slices.Clone(livePowers)
 	slices.Sort(descending)

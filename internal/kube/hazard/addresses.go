@@ -35,7 +35,9 @@ func (s *search) checkPeerAddresses(ctx context.Context) {
 		if node.StatefulSet != nil && workload.SourceWorkload(node.StatefulSet).Kind == roster.StatefulSet {
 			statefulSetPods = append(statefulSetPods, node.NextPod.Name)
 		}
-		if nodepod.UsesWrapper(workload.NodeContainer(node.NextPod)) { // rollcall-node waits for current addresses before each start
+		// The wrapper rollcall-node avoids the problem: before it starts the chain binary, it waits until the peers'
+		// names resolve to their current addresses.
+		if nodepod.UsesWrapper(workload.NodeContainer(node.NextPod)) {
 			continue
 		}
 		if peerHost, peerPort := s.findPeerWithPodAddress(s.settingSources(ctx, node.NextPod)); peerHost != "" {
@@ -52,16 +54,17 @@ func (s *search) checkPeerAddresses(ctx context.Context) {
 		advice = remedy.New("list the peers as ID@POD-p2p:%s and run %s, after you have given each pod a ClusterIP Service: for pod in %s; do %s; done",
 			port, remedy.Roll(), strings.Join(statefulSetPods, " "), expose)
 	}
-	verb := "are"
+	areOrMayBe := "are"
 	if !slices.ContainsFunc(s.serviceNames(host), func(name string) bool { return s.service(name) != nil }) {
-		verb, advice = "may be", remedy.New("its Service could not be read, so check that with: %s", remedy.Doctor())
+		areOrMayBe, advice = "may be", remedy.New("its Service could not be read, so check that with: %s", remedy.Doctor())
 	}
 	s.add(Finding{Kind: PeersByPodName, Advice: advice, Message: fmt.Sprintf(
 		"the peers of %s %s pod DNS names, such as %s: CometBFT resolves them only at its start, so restarted nodes can lose each other",
-		fault.JoinNames(affectedPods), verb, host)})
+		fault.JoinNames(affectedPods), areOrMayBe, host)})
 }
 
-// findPeerWithPodAddress returns the first peer in the sources whose name resolves to a pod's IP address.
+// findPeerWithPodAddress searches a chain node's settings (flags, environment variables and configuration files) for
+// peer addresses. It returns the first peer whose host name resolves to a pod's IP address, through a headless Service.
 func (s *search) findPeerWithPodAddress(sources []settingSource) (host, port string) {
 	for _, candidate := range sources {
 		for _, match := range peerAddress.FindAllStringSubmatch(candidate.text, -1) {
@@ -73,8 +76,8 @@ func (s *search) findPeerWithPodAddress(sources []settingSource) (host, port str
 	return "", ""
 }
 
-// serviceNames returns the Services of the namespace that a host name may stand for. Its forms are
-// SERVICE and POD.SERVICE, each optionally followed by the namespace and the cluster's domain.
+// serviceNames returns the parts of a host name that could be the name of a Service in this namespace. A host name has
+// the form SERVICE or POD.SERVICE, optionally followed by the namespace and the cluster's domain.
 func (s *search) serviceNames(host string) (names []string) {
 	labels := strings.Split(host, ".")
 	for i, name := range labels[:min(2, len(labels))] {
@@ -96,7 +99,8 @@ func (s *search) isHeadless(name string) bool {
 	if service := s.service(name); service != nil {
 		return service.Spec.ClusterIP == corev1.ClusterIPNone
 	}
-	// The Services may be unreadable. The Service that governs a StatefulSet is normally headless.
+	// The Service was not found, perhaps because Rollcall cannot list Services. Assume that it is headless if it is
+	// the governing Service of a StatefulSet.
 	return slices.ContainsFunc(s.nodes, func(node Node) bool { return node.StatefulSet != nil && node.StatefulSet.Spec.ServiceName == name })
 }
 

@@ -25,7 +25,7 @@ import (
 type Quirks struct {
 	// KeepsUnstakedInSet keeps unstaked validators in the consensus set permanently.
 	KeepsUnstakedInSet bool
-	// NeverRestakes drops every stake of a validator that was staked before.
+	// NeverRestakes ignores a stake transaction if the validator has ever been staked before.
 	NeverRestakes bool
 	// OnlyQuorumSigns limits a quorum certificate to just over two thirds of the validators.
 	OnlyQuorumSigns bool
@@ -83,7 +83,7 @@ type Network struct {
 	running   []bool
 	balances  map[string]uint64
 	rows      map[string]validatorRow
-	blocks    []block // of heights 1, 2, ...
+	blocks    []block // blocks[i] is the block at height i+1
 	mempool   []tx
 	committed map[string]bool
 	stop      chan struct{}
@@ -127,8 +127,8 @@ func (n *Network) Close() {
 // RPC returns the RPC address of a node.
 func (n *Network) RPC(nodeIndex int) string { return n.servers[nodeIndex].URL }
 
-// Key returns the private key of validator i in 128 hex digits, the format of Pocket's Secret
-// validators-private-keys.
+// Key returns the private key of validator i as 128 hex digits. Pocket uses that format in its Kubernetes Secret
+// named validators-private-keys.
 func (n *Network) Key(i int) string { return hex.EncodeToString(n.keys[i]) }
 
 // SetRunning starts or stops a node.
@@ -148,7 +148,7 @@ func (n *Network) Pause(i int) {
 	n.rows[address(public)] = validator
 }
 
-// Height is the latest block.
+// Height returns the height of the latest block.
 func (n *Network) Height() int64 {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -219,16 +219,18 @@ func (n *Network) produceBlock() {
 func (n *Network) apply(transaction tx, height int64) bool {
 	existing, exists := n.rows[transaction.address]
 	stillStaked := existing.unstakingHeight == -1 || existing.unstakingHeight > height-1
-	mayRestake := !n.NeverRestakes && !stillStaked
+	restakeAllowed := !n.NeverRestakes && !stillStaked
 	switch {
 	case n.balances[transaction.address] < Fee+transaction.amount:
 		return false
-	case transaction.isStake && exists && !mayRestake:
+	case transaction.isStake && exists && !restakeAllowed:
 		return false
 	case transaction.isStake && transaction.amount < MinimumStake:
 		return false
 	case transaction.isStake:
-		n.rows[transaction.address] = validatorRow{key: transaction.key, url: transaction.url, staked: transaction.amount, pausedHeight: -1, unstakingHeight: -1}
+		n.rows[transaction.address] = validatorRow{
+			key: transaction.key, url: transaction.url, staked: transaction.amount, pausedHeight: -1, unstakingHeight: -1,
+		}
 		n.balances[transaction.address] -= Fee + transaction.amount
 	case !exists || existing.unstakingHeight != -1:
 		return false
@@ -311,7 +313,7 @@ func (n *Network) serve(nodeIndex int, w http.ResponseWriter, r *http.Request) {
 		}
 		writeJSON(w, n.blockJSON(request.Height))
 	case "/v1/query/unconfirmed_txs":
-		// A real node fails like this if its mempool is not empty.
+		// Always return the error that a real node returns while its mempool is not empty.
 		writeError(w, http.StatusInternalServerError, "CODE: 135, ERROR: the transaction is not committed")
 	case "/v1/client/broadcast_tx_sync":
 		n.acceptTx(w, request.Raw)
