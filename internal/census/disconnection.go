@@ -18,8 +18,9 @@ import (
 // node whose consensus has failed keeps its connections but relays no votes, so the number of peers does not reveal
 // the problem.
 //
-// A follower is a non-validator node that the network manages, such as a sentry. A survey holds one nodeReport with
-// the state and the log of each managed node. A mesh is the graph of peer connections.
+// A follower is a non-validator node that the network manages, such as a sentry. A survey holds one nodeReport for each
+// managed node, with the node's state and log. A mesh is the graph of peer connections. Nodes are identified by their
+// ordinal, their number in the network.
 
 // maxBlockExecutionTime is how long a node may take to execute a stored block before it counts as failed.
 const maxBlockExecutionTime = 10 * time.Second
@@ -36,8 +37,8 @@ type disconnection struct {
 	validators affectedNodes
 	followers  []failedFollower
 	unmanaged  []chain.PeerState // stuck peers that the network does not manage
-	// followersAssumed is true if the followers are only assumed to be the validators' peers. The followers are down,
-	// so no connection can confirm the assumption.
+	// followersAssumed is true if followers lists all failed followers as a guess. A follower that is down has no
+	// connections, so nothing shows whether the validators depend on it.
 	followersAssumed bool
 }
 
@@ -50,12 +51,12 @@ func (col *Collector) DiagnoseDisconnection(ctx context.Context) (*Diagnosis, er
 	if err != nil {
 		return nil, err
 	}
-	cut := col.findDisconnection(ctx, s)
-	if !cut.hasFailedPeers() {
+	disconnected := col.findDisconnection(ctx, s)
+	if !disconnected.hasFailedPeers() {
 		return nil, nil
 	}
 	d := &Diagnosis{Total: s.total, FailedFollowers: namesOf(s.failedFollowers())}
-	d.explainDisconnection(col.Network, s, cut)
+	d.explainDisconnection(col.Network, s, disconnected)
 	return d, nil
 }
 
@@ -67,8 +68,9 @@ func (col *Collector) addPeerDiagnosis(ctx context.Context, diagnosis *Diagnosis
 	if len(diagnosis.affected.names) > 0 && diagnosis.Cause != CauseNoPeers {
 		return
 	}
-	if cut := col.findDisconnection(ctx, surveyed); cut.hasFailedPeers() && !surveyed.isQuorum(surveyed.workingPower()-cut.validators.power) {
-		diagnosis.explainDisconnection(col.Network, surveyed, cut)
+	if disconnected := col.findDisconnection(ctx, surveyed); disconnected.hasFailedPeers() &&
+		!surveyed.isQuorum(surveyed.workingPower()-disconnected.validators.power) {
+		diagnosis.explainDisconnection(col.Network, surveyed, disconnected)
 	} else if len(failed) > 0 {
 		diagnosis.Message += "; " + describeFollowers(failed)
 	}
@@ -81,6 +83,7 @@ func (s *survey) isQuorum(power int64) bool {
 // relaysVotes reports whether a node responds and takes part in consensus.
 func (r nodeReport) relaysVotes() bool {
 	cause, _ := r.symptom()
+	// CauseBinaryFails includes a block that is stored but not executed. That is normal for a moment after each block.
 	return r.node != nil &&
 		(cause == "" || cause == CauseBinaryFails && time.Since(r.node.BlockTime) < maxBlockExecutionTime)
 }
@@ -112,6 +115,7 @@ func (s *survey) failedFollowers() []failedFollower {
 	return append(failed, starting...)
 }
 
+// findDisconnection queries the peer connections, and returns the validators that failed peers cut off from a quorum.
 func (col *Collector) findDisconnection(ctx context.Context, surveyed *survey) disconnection {
 	if _, inspects := col.Adapter.(chain.PeerInspector); !inspects && len(surveyed.failedFollowers()) == 0 {
 		return disconnection{}
@@ -130,8 +134,9 @@ func (col *Collector) findDisconnection(ctx context.Context, surveyed *survey) d
 	return surveyed.disconnectedValidators(connections, col.stuckPeers(ctx, connections, heights))
 }
 
-// stuckPeers returns, by node ID, the unmanaged peers that are still in consensus on a block which a connected
-// node has already committed. heights has the nodes to query, with their heights.
+// stuckPeers returns, by node ID, the unmanaged peers that are still in consensus on a block which a connected node has
+// already committed. The keys of heights are the ordinals of the nodes to query, and the values are their latest
+// committed heights.
 func (col *Collector) stuckPeers(ctx context.Context, connections mesh.Mesh, heights map[int]int64) map[string]chain.PeerState {
 	inspector, inspects := col.Adapter.(chain.PeerInspector)
 	if !inspects {
@@ -143,7 +148,7 @@ func (col *Collector) stuckPeers(ctx context.Context, connections mesh.Mesh, hei
 		return len(managed[ordinal].Peers) == len(connections[ordinal].Peers)
 	})
 	states, _ := queryByOrdinal(ordinals, func(ordinal int) ([]chain.PeerState, error) {
-		// Without a response, the peers count as working.
+		// If this query fails, the node's peers count as working.
 		ctx, cancel := context.WithTimeout(ctx, timeoutOf(ordinal))
 		defer cancel()
 		return inspector.PeerStates(ctx, col.endpoint(ordinal))
@@ -151,12 +156,14 @@ func (col *Collector) stuckPeers(ctx context.Context, connections mesh.Mesh, hei
 	stuck := map[string]chain.PeerState{}
 	for _, ordinal := range ordinals {
 		for _, peer := range states[ordinal] {
+			// Deciding is the height on which the peer is voting, or 0 while the peer syncs.
 			if peer.Deciding > 0 && peer.Deciding <= heights[ordinal] {
 				stuck[peer.ID] = peer
 			}
 		}
 	}
 	for _, node := range connections {
+		// Keep only the unmanaged peers.
 		delete(stuck, node.ID)
 	}
 	return stuck
@@ -189,7 +196,7 @@ func (s *survey) validatorsAmong(nodes []int) (affected affectedNodes) {
 
 // disconnectedValidators finds the validators whose connected group has neither a quorum nor a working unmanaged
 // peer. It returns them together with their failed peers.
-func (s *survey) disconnectedValidators(connections mesh.Mesh, stuck map[string]chain.PeerState) (cut disconnection) {
+func (s *survey) disconnectedValidators(connections mesh.Mesh, stuck map[string]chain.PeerState) (result disconnection) {
 	var disconnected []int
 	groupLacksFollower := false
 	for _, group := range s.connectedGroups(connections, stuck) {
@@ -204,14 +211,14 @@ func (s *survey) disconnectedValidators(connections mesh.Mesh, stuck map[string]
 			isPeerOfDisconnected[p.ID] = true
 		}
 	}
-	cut.validators = s.validatorsAmong(disconnected)
-	cut.followers = slices.DeleteFunc(s.failedFollowers(), func(f failedFollower) bool { return !isPeerOfDisconnected[connections[f.ordinal].ID] })
-	cut.unmanaged = slices.DeleteFunc(slices.Collect(maps.Values(stuck)), func(p chain.PeerState) bool { return !isPeerOfDisconnected[p.ID] })
-	slices.SortFunc(cut.unmanaged, func(a, b chain.PeerState) int {
+	result.validators = s.validatorsAmong(disconnected)
+	result.followers = slices.DeleteFunc(s.failedFollowers(), func(f failedFollower) bool { return !isPeerOfDisconnected[connections[f.ordinal].ID] })
+	result.unmanaged = slices.DeleteFunc(slices.Collect(maps.Values(stuck)), func(p chain.PeerState) bool { return !isPeerOfDisconnected[p.ID] })
+	slices.SortFunc(result.unmanaged, func(a, b chain.PeerState) int {
 		return cmp.Or(strings.Compare(a.Moniker, b.Moniker), strings.Compare(a.ID, b.ID))
 	})
-	if !cut.hasFailedPeers() && groupLacksFollower {
-		cut.followers, cut.followersAssumed = s.failedFollowers(), true
+	if !result.hasFailedPeers() && groupLacksFollower {
+		result.followers, result.followersAssumed = s.failedFollowers(), true
 	}
-	return cut
+	return result
 }

@@ -20,24 +20,26 @@ import (
 // any node that the network does not list.
 
 // explainDisconnection sets the cause, the message and the advice of the diagnosis from the failed peers.
-func (d *Diagnosis) explainDisconnection(vnet *v1alpha1.ValidatorNetwork, surveyed *survey, cut disconnection) {
+func (d *Diagnosis) explainDisconnection(vnet *v1alpha1.ValidatorNetwork, surveyed *survey, disconnected disconnection) {
 	var causes []string
 	workingPower := surveyed.workingPower()
 	needsExternalValidators := !surveyed.isQuorum(workingPower)
-	d.Cause, d.affected = CausePeersFailed, cut.validators
-	d.MayResolveItself = needsExternalValidators && (len(cut.unmanaged) > 0 || cut.validators.power < workingPower)
-	if len(cut.unmanaged) > 0 {
-		causes = append(causes, describeUnmanaged(cut.unmanaged))
-		d.Remedy, d.Command = unmanagedPeerAdvice(vnet, cut.unmanaged)
+	d.Cause, d.affected = CausePeersFailed, disconnected.validators
+	// On a chain that is shared with other companies, they may end the halt: they can repair the unmanaged peers, or
+	// restore a quorum together with those of this network's validators that are still connected.
+	d.MayResolveItself = needsExternalValidators && (len(disconnected.unmanaged) > 0 || disconnected.validators.power < workingPower)
+	if len(disconnected.unmanaged) > 0 {
+		causes = append(causes, describeUnmanaged(disconnected.unmanaged))
+		d.Remedy, d.Command = unmanagedPeerAdvice(vnet, disconnected.unmanaged)
 		if needsExternalValidators {
 			d.Remedy = remedy.New("if other operators run those peers, wait for them or add working peers; otherwise %s", d.Remedy)
 		}
 	}
-	if len(cut.followers) > 0 {
-		causes = slices.Insert(causes, 0, describeFollowers(cut.followers))
-		d.MayResolveItself = d.MayResolveItself || cut.followers[0].cause == CauseStarting
-		d.Remedy, d.Command = followerAdvice(vnet, surveyed.nodeStates.Layout, cut.followers)
-		if cut.followersAssumed {
+	if len(disconnected.followers) > 0 {
+		causes = slices.Insert(causes, 0, describeFollowers(disconnected.followers))
+		d.MayResolveItself = d.MayResolveItself || disconnected.followers[0].cause == CauseStarting
+		d.Remedy, d.Command = followerAdvice(vnet, surveyed.nodeStates.Layout, disconnected.followers)
+		if disconnected.followersAssumed {
 			d.Remedy = remedy.New("if the validators do not connect through those followers, %s; otherwise %s", checkPeersAdvice, d.Remedy)
 		}
 	}
@@ -63,6 +65,7 @@ func describeFollowers(followers []failedFollower) string {
 			problem = "has reached its halt height or halt time"
 		case CauseAppHash:
 			problem = "has another app hash"
+		// For a single node, CauseTooLittlePower means that the node is down.
 		case CauseTooLittlePower:
 			problem = "is not running"
 		case CauseStarting:
@@ -91,6 +94,7 @@ func describeUnmanaged(peers []chain.PeerState) string {
 	return fault.JoinClauses(clauses)
 }
 
+// lastUpgrade returns the most recent entry of status.upgrades; the zero value if there is none.
 func lastUpgrade(vnet *v1alpha1.ValidatorNetwork) (last v1alpha1.UpgradeStatus) {
 	if len(vnet.Status.Upgrades) > 0 {
 		last = vnet.Status.Upgrades[0]
@@ -110,8 +114,8 @@ func unmanagedPeerAdvice(vnet *v1alpha1.ValidatorNetwork, peers []chain.PeerStat
 		remedy.FixNode.WithText("repair them")), remedy.Command{}
 }
 
-// followerAdvice returns the advice and the command that repair the first follower, and the other followers that have
-// failed in the same way.
+// followerAdvice returns the advice and the command that repair the first follower. They also cover the other followers
+// that have failed in the same way.
 func followerAdvice(vnet *v1alpha1.ValidatorNetwork, layout roster.Layout, followers []failedFollower) (remedy.Advice, remedy.Command) {
 	first := followers[0]
 	sameFailure := namesOf(slices.DeleteFunc(slices.Clone(followers), func(f failedFollower) bool {
@@ -126,6 +130,7 @@ func followerAdvice(vnet *v1alpha1.ValidatorNetwork, layout roster.Layout, follo
 	case first.cause == CauseStarting:
 		return remedy.New("wait for %s to start, and follow the log with %s",
 			names, remedy.Kubectl("logs -f %s", first.pod.Name).InCluster(layout.Cluster(first.ordinal))), remedy.Command{}
+	// For a single node, CauseTooLittlePower means that the node is down.
 	case first.cause == CauseTooLittlePower:
 		return remedy.New("start %s, or %s", names, remedy.FixNode.WithText("fix what keeps the pod from starting")), remedy.Command{}
 	case !layout.HasPodTemplate(first.ordinal):
@@ -149,6 +154,7 @@ func (f failedFollower) needsUpgradeImage(upgrade v1alpha1.UpgradeStatus) bool {
 		(slices.Contains(upgrade.PreviousImages, image) || !upgrade.Applied && workload.Repository(image) == workload.Repository(upgrade.Image))
 }
 
+// isUpgrading reports whether the status records an unfinished change (a Transition) of the follower for an upgrade.
 func (f failedFollower) isUpgrading(vnet *v1alpha1.ValidatorNetwork) bool {
 	return slices.ContainsFunc(vnet.Status.Followers, func(s v1alpha1.FollowerStatus) bool {
 		return s.Name == f.name && s.Transition != nil && s.Transition.Kind == v1alpha1.TransitionUpgrade

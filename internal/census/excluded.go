@@ -10,15 +10,18 @@ import (
 // observed state of the network). This happens on chains whose consensus set has fewer places than x/staking has
 // bonded validators. Without the mark, an operation would wait for such a validator to join.
 //
-// If the query fails, the validator still counts as joining, which only delays changes.
+// If the query for a validator fails, the validator is not marked. Operations then keep waiting for it to join, which
+// delays them but is safe.
 func (col *Collector) markExcluded(ctx context.Context, census *Census) {
-	capped, ok := col.Adapter.(chain.ExclusionReporter)
+	reporter, ok := col.Adapter.(chain.ExclusionReporter)
 	if !ok {
 		return
 	}
 	var bondedOutsideSet []int
 	for _, validator := range census.Validators {
 		record := validator.StakingRecord
+		// A Foreign record has another consensus key than this validator. A Stakeless record is from a chain without
+		// x/staking. The size limit of the set explains neither case.
 		if validator.SetEntry == nil &&
 			record.Status == chain.Bonded && !record.Foreign && !record.Stakeless {
 			bondedOutsideSet = append(bondedOutsideSet, validator.Ordinal)
@@ -27,7 +30,7 @@ func (col *Collector) markExcluded(ctx context.Context, census *Census) {
 	isExcluded, _ := queryByOrdinal(bondedOutsideSet, func(ordinal int) (bool, error) {
 		ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 		defer cancel()
-		return capped.Excluded(ctx, census.Get(ordinal).Identity)
+		return reporter.Excluded(ctx, census.Get(ordinal).Identity)
 	})
 	for ordinal, excluded := range isExcluded {
 		if validator := census.Get(ordinal); excluded {

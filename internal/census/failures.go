@@ -13,7 +13,8 @@ import (
 // This file makes the diagnosis of a chain halt more specific, by checking why the validators' containers have
 // failed. A nodeReport holds the pod, the RPC status and the voting power of one chain node.
 
-// environmentCauses maps each container failure that a different image would not fix to the cause of the halt.
+// environmentCauses lists the container failures that come from the pod's environment, so that a different image would
+// not fix them. Each value is the Cause to report for the halt.
 var environmentCauses = map[workload.FailureKind]Cause{
 	workload.FailureProbe: CauseProbeFailed, workload.FailureMemory: CauseOOMKilled, workload.FailureDisk: CauseDiskFull,
 }
@@ -36,16 +37,16 @@ func (col *Collector) addContainerFailures(ctx context.Context, diagnosis *Diagn
 		case report.node != nil || report.starting || workload.IsReady(report.pod):
 			return workload.RunningFailure(ctx, col.Clients, report.pod)
 		case trouble.Text != "" && trouble.CrashingContainer == "":
-			// The pod has a current problem, such as a failed pull, so its last exit is outdated.
+			// The container cannot start now, for example because of a failed image pull. Its last exit does not explain that.
 			return workload.Failure{}
 		}
 		return workload.ExitFailure(ctx, col.Clients, report.pod)
 	}))
 }
 
-// applyContainerFailures adds the container failure that affects the most voting power to the message. That failure
-// also becomes the cause if it is in environmentCauses, and either prevents a quorum or affects all suspects.
-// failures has one entry for each suspect.
+// applyContainerFailures finds the kind of container failure that affects the most voting power, and adds it to the
+// message. That failure also becomes the cause if it is in environmentCauses, and either prevents a quorum or affects
+// all suspects. failures[i] is the failure of suspects[i].
 func (d *Diagnosis) applyContainerFailures(suspects []nodeReport, failures []workload.Failure) {
 	var worst workload.FailureKind
 	affectedByKind := map[workload.FailureKind]affectedNodes{}
@@ -59,11 +60,11 @@ func (d *Diagnosis) applyContainerFailures(suspects []nodeReport, failures []wor
 		}
 	}
 	affected, cause := affectedByKind[worst], environmentCauses[worst]
-	allAffected := affectedNodes{d.affected.names, d.affected.power, affected.detail}
+	originalNodesWithDetail := affectedNodes{d.affected.names, d.affected.power, affected.detail}
 	switch affectsAllSuspects := len(affected.names) == len(suspects); {
 	case worst == "":
 	case cause != "" && affectsAllSuspects && d.Cause == CauseBinaryFails:
-		d.setCause(cause, allAffected)
+		d.setCause(cause, originalNodesWithDetail)
 	case cause != "" &&
 		(affectsAllSuspects && d.Cause == CauseUnknown || !(quorum.Power{Total: d.Total, Live: d.Total - affected.power}).HasQuorum()):
 		d.setCause(cause, affected)
@@ -71,7 +72,7 @@ func (d *Diagnosis) applyContainerFailures(suspects []nodeReport, failures []wor
 		d.Message += "; " + affected.detail
 	default:
 		advice := d.Remedy // keep it, because setCause would replace it with the standard advice
-		d.setCause(d.Cause, allAffected)
+		d.setCause(d.Cause, originalNodesWithDetail)
 		d.Remedy = advice
 	}
 }

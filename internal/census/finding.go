@@ -57,13 +57,13 @@ func MostImportantFinding(findings []Finding) Finding {
 	return slices.MinFunc(findings, func(a, b Finding) int { return ruleIndex(a.Reason) - ruleIndex(b.Reason) })
 }
 
-// FindingSubject is the node that a finding is about.
+// FindingSubject is the chain node that a finding is about.
 type FindingSubject struct {
 	Network *v1alpha1.ValidatorNetwork
-	Order   roster.Layout
-	Ordinal int
-	Pod     *corev1.Pod // may be nil
-	Halted  bool        // whether the chain is halted
+	Order   roster.Layout // the names, workloads and clusters of the network's nodes
+	Ordinal int           // the node's number in the network
+	Pod     *corev1.Pod   // may be nil
+	Halted  bool          // whether the chain is halted
 
 	entry v1alpha1.RosterEntry // the validator's entry in status.roster; set only for ReasonKeyMismatch
 }
@@ -113,8 +113,8 @@ func (c *Census) Finding(vnet *v1alpha1.ValidatorNetwork, validator Validator) F
 	return c.FindingSubject(vnet, validator).Finding(c.Health(validator))
 }
 
-// Findings returns the finding for each validator, by ordinal. If several nodes share the validator's remote
-// signer, a working node is preferred.
+// Findings returns the finding for each validator, by ordinal. If several chain nodes sign for a validator through one
+// remote signer, the finding describes one that works, if there is any.
 func (c *Census) Findings(vnet *v1alpha1.ValidatorNetwork) map[int]Finding {
 	all := make(map[int]Finding, len(c.Validators))
 	for _, validator := range c.Validators {

@@ -14,10 +14,11 @@ import (
 // This file evaluates followers: chain nodes that the network manages but that are not validators, such as sentries
 // and RPC nodes. A Census (the observed state of the pods and the chain) stores followers in the type Validator too.
 
-// followerTimeout is the request timeout for a follower. It is short, so that an overloaded follower does not delay
-// the data on the validators.
+// followerTimeout is the request timeout for a follower. It is short, because a census waits for all responses, and an
+// overloaded follower must not delay it.
 const followerTimeout = 2 * time.Second
 
+// timeoutOf returns the request timeout for the node with the given ordinal (its number in the network).
 func timeoutOf(ordinal int) time.Duration {
 	if roster.IsFollower(ordinal) {
 		return followerTimeout
@@ -27,9 +28,9 @@ func timeoutOf(ordinal int) time.Duration {
 
 // The health reasons that apply only to followers.
 const (
-	ReasonFollowing  Reason = "Following"
-	ReasonOtherChain Reason = "OtherChain"
-	ReasonHasStake   Reason = "HasStake"
+	ReasonFollowing  Reason = "Following"  // the follower is healthy and synced
+	ReasonOtherChain Reason = "OtherChain" // its RPC endpoint serves another chain
+	ReasonHasStake   Reason = "HasStake"   // it runs with a key that is in the consensus set
 )
 
 // IsFollower reports whether a node is a follower. Its Identity, SetEntry and StakingRecord are then empty.
@@ -49,7 +50,7 @@ func (c *Census) NonFollowerNodes() []Validator {
 // another chain, or runs with a validator's key. Both results are empty otherwise.
 func (c *Census) FollowerMisconfiguration(node Validator) (Reason, string) {
 	switch {
-	case !node.IsFollower():
+	case !node.IsFollower(): // nothing to check
 	case fault.HasCode(node.NodeErr, fault.Config):
 		return ReasonOtherChain, "its RPC endpoint does not serve this chain: " + node.NodeErr.Error()
 	case node.Node != nil && node.Node.Address != "":
@@ -64,12 +65,12 @@ func (c *Census) FollowerMisconfiguration(node Validator) (Reason, string) {
 func (c *Census) followerHealth(node Validator) Verdict {
 	nodeWorkload := c.NodeStates.ByOrdinal[node.Ordinal]
 	synced, _ := c.IsSynced(&node)
-	state := Down
+	stateIfFaulty := Down
 	if synced {
-		state = Degraded
+		stateIfFaulty = Degraded
 	}
 	if reason, message := c.FollowerMisconfiguration(node); reason != "" {
-		return Verdict{state, reason, message}
+		return Verdict{stateIfFaulty, reason, message}
 	}
 	switch reason, message := PodProblem(node.Pod, c.TakenAt); {
 	case nodeWorkload.ClusterErr != nil:
@@ -79,7 +80,7 @@ func (c *Census) followerHealth(node Validator) Verdict {
 	case node.Divergence != "":
 		return Verdict{Down, ReasonDiverged, node.Divergence}
 	case reason != "":
-		return Verdict{state, reason, message}
+		return Verdict{stateIfFaulty, reason, message}
 	case synced:
 		return Verdict{Healthy, ReasonFollowing, ""}
 	}

@@ -15,7 +15,7 @@ import (
 // This file decides whether the chain has halted. It uses a Census, the observed state of the pods and the chain at
 // one moment. A witness is an independent RPC node, listed in spec.chain.witnesses.
 
-// ChainProgress is whether a chain produces blocks.
+// ChainProgress states whether a chain produces blocks.
 type ChainProgress int
 
 // The values of ChainProgress.
@@ -31,7 +31,7 @@ const (
 const (
 	// haltSources is the maximum number of nodes that are queried to confirm a halt.
 	haltSources = 3
-	// The bounds of the pause before a suspected halt is checked again.
+	// minRecheck and maxRecheck bound the wait before a suspected halt is checked again.
 	minRecheck, maxRecheck = 500 * time.Millisecond, 2 * time.Second
 )
 
@@ -50,7 +50,7 @@ func (c *Census) IsNodeStuck(validator Validator) bool {
 	node := validator.Node
 	behind := node != nil && !node.CatchingUp &&
 		node.Height > 0 && c.Height-node.Height > maxLagBlocks
-	const reportsPhase = true
+	const reportsPhase = true // selects the shorter threshold, which is for chains that report their consensus phase
 	return behind && c.HasUsableWitness() &&
 		c.BlockTime.Sub(node.BlockTime) > halt.Confirmed.Duration(chain.MedianInterval(c.Commits), reportsPhase)
 }
@@ -59,7 +59,8 @@ func (c *Census) IsNodeStuck(validator Validator) bool {
 // external validators have a quorum by themselves, the chain may be running, and only this network's nodes may be
 // stuck. The result is empty in all other cases.
 func (c *Census) haltCaveat() string {
-	// A sentry gets stuck with its validators.
+	// A witness that this network manages (a follower, such as a sentry) is not independent: it gets stuck together
+	// with the validators.
 	isIndependent := func(witness Witness) bool { return !witness.isFollower && c.IsWitnessUsable(witness) }
 	externalPower := quorum.Power{Total: c.Power.Total, Live: chain.Set{Members: c.UnmanagedValidators}.TotalPower()}
 	switch {
@@ -98,8 +99,10 @@ func (col *Collector) detectChainProgress(ctx context.Context, census *Census) (
 	return state, context.Cause(ctx)
 }
 
-// progressByPhase derives the progress from the consensus phase that most sources report. A single node can
-// mislead: a restarted node pauses even on a halted chain, and a node whose consensus has failed never pauses.
+// progressByPhase derives the progress from the consensus phase that most of the given nodes report. Nodes that are
+// idle or pausing between two blocks show a working chain, and nodes that are still voting on the overdue block show a
+// halt. A single node can mislead: a restarted node reports a pause even on a halted chain, and a node whose consensus
+// has failed never reports a pause.
 func (col *Collector) progressByPhase(ctx context.Context, census *Census, sources []Source) ChainProgress {
 	phased, ok := col.Adapter.(chain.PhaseReporter)
 	if !ok {
@@ -130,7 +133,7 @@ func (col *Collector) progressByPhase(ctx context.Context, census *Census, sourc
 	return ChainProducing
 }
 
-// runningNodesHaveQuorum reports whether the validators whose nodes are not known to be down can commit a block.
+// runningNodesHaveQuorum reports whether a quorum remains without the validators whose nodes are all known to be down.
 func (c *Census) runningNodesHaveQuorum() bool {
 	power := c.Power
 	power.Live = power.Total

@@ -16,6 +16,8 @@ import (
 // adaptAdvice replaces the suggested command if Rollcall would refuse it in the network's current state, or if it
 // could not help.
 func (d *Diagnosis) adaptAdvice(vnet *v1alpha1.ValidatorNetwork, layout roster.Layout, ordinals []int, reports []nodeReport) {
+	// Most commands must edit the pod template. A rolling restart does not, so it works for every node that Rollcall is
+	// allowed to restart (every node that is not watch-only).
 	supportsCommand := func(ordinal int) bool {
 		return layout.HasPodTemplate(ordinal) || !layout.IsWatchOnly(ordinal) && d.Command.HasSameTypeAndName(remedy.Roll())
 	}
@@ -48,8 +50,8 @@ func (d *Diagnosis) adaptAdvice(vnet *v1alpha1.ValidatorNetwork, layout roster.L
 	}
 }
 
-// declaresHalt reports whether spec.upgrades has an upgrade that has not started, with the given halt height. A
-// height of 0 means unknown, and matches any halt height.
+// declaresHalt reports whether spec.upgrades has an upgrade with the given halt height that has not started yet. Pass 0
+// if the chain's height is unknown; any halt height then matches.
 func declaresHalt(vnet *v1alpha1.ValidatorNetwork, height int64) bool {
 	return slices.ContainsFunc(vnet.Spec.Upgrades, func(u v1alpha1.UpgradeSpec) bool {
 		started := slices.ContainsFunc(vnet.Status.Upgrades, func(s v1alpha1.UpgradeStatus) bool { return s.Name == u.Name })
@@ -69,11 +71,11 @@ func (d *Diagnosis) adviseDataCopy(reports []nodeReport, diverged []string) {
 	if len(sources) == 0 {
 		return
 	}
-	// Prefer a source that has not diverged. In a tie all nodes count as diverged, and the first is used.
+	// Choose the node to copy from. Prefer a node that has not diverged, and among those a node that can serve the
+	// data. If no app hash has a majority, all nodes count as diverged, and the first node is used.
 	goodIndex := slices.IndexFunc(sources, func(report nodeReport) bool { return !slices.Contains(diverged, report.name) })
 	if i := slices.IndexFunc(sources, func(report nodeReport) bool {
-		return report.canServeResync() &&
-			!slices.Contains(diverged, report.name)
+		return report.canServeResync() && !slices.Contains(diverged, report.name)
 	}); i >= 0 {
 		goodIndex = i
 	}
@@ -94,8 +96,8 @@ func (d *Diagnosis) adviseDataCopy(reports []nodeReport, diverged []string) {
 	}
 }
 
-// canServeResync reports whether a node is synced with the current history, so that another node can be resynced from
-// it.
+// canServeResync reports whether another node can copy this node's chain data. The node must have peers, be synced, and
+// not run on data from before a chain reset.
 func (r nodeReport) canServeResync() bool {
 	return r.node != nil && r.node.Peers > 0 &&
 		!r.node.CatchingUp && !r.hasPreResetData
@@ -106,8 +108,7 @@ func (r nodeReport) canServeResync() bool {
 func (d *Diagnosis) adviseDataRepair(reports []nodeReport, failing []string) {
 	repair := remedy.RestoreData.WithText("use a backup of its volume").Advice()
 	if i := slices.IndexFunc(reports, func(report nodeReport) bool {
-		return report.canServeResync() &&
-			!slices.Contains(failing, report.name)
+		return report.canServeResync() && !slices.Contains(failing, report.name)
 	}); i >= 0 {
 		repair = remedy.New("run %s", remedy.Resync(failing[0]).WithParameter(operation.ParamFrom, reports[i].name))
 	}

@@ -11,25 +11,26 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
 
-// This file verifies that a halt height which is set in a pod's environment is in effect on the chain node. Nodes are
-// identified by their ordinal, their number in the network.
+// This file verifies that a chain node will really stop at the halt height that an environment variable of its pod
+// sets. Nodes are identified by their ordinal, their number in the network.
 
 // QueryHaltHeights queries the halt height that is in effect on each node. It returns the heights and the errors by
 // ordinal.
 func (col *Collector) QueryHaltHeights(ctx context.Context, ordinals []int) (map[int]int64, map[int]error) {
 	return queryByOrdinal(ordinals, func(ordinal int) (int64, error) {
-		halter, ok := col.Adapter.(chain.HaltHeightReporter)
+		reporter, ok := col.Adapter.(chain.HaltHeightReporter)
 		if !ok {
 			return 0, chain.ErrHaltHeightUnreported
 		}
 		ctx, cancel := context.WithTimeout(ctx, timeoutOf(ordinal))
 		defer cancel()
-		return halter.HaltHeight(ctx, col.endpoint(ordinal))
+		return reporter.HaltHeight(ctx, col.endpoint(ordinal))
 	})
 }
 
-// ConfirmHaltHeights checks that nodes report the halt height that their pods set through the chain binary's
-// environment variable. It returns the cause for each node that does not, and the errors of failed queries.
+// ConfirmHaltHeights compares the halt height that each pod sets in an environment variable with the halt height that
+// its node reports. It skips pods without that variable. causeByOrdinal has an explanation for each node that reports
+// another height, or cannot report any. errByOrdinal has the errors of failed queries.
 func (col *Collector) ConfirmHaltHeights(
 	ctx context.Context, nodeStates *workload.NodeStates, ordinals []int,
 ) (causeByOrdinal map[int]string, errByOrdinal map[int]error) {
@@ -53,8 +54,9 @@ func (col *Collector) ConfirmHaltHeights(
 	return causeByOrdinal, errByOrdinal
 }
 
-// ReadIgnoredHaltHeights stores the result of ConfirmHaltHeights in the census (the observed state of the network),
-// unless it is stored already. It omits the nodes that are not ready or do not respond.
+// ReadIgnoredHaltHeights finds the nodes that ignore their pod's halt height (see ConfirmHaltHeights), and stores them
+// in the census, the observed state of the network. It does nothing if the census has that result already. It omits the
+// nodes that are not ready or do not respond.
 func (col *Collector) ReadIgnoredHaltHeights(ctx context.Context, census *Census) {
 	if census.IgnoredHaltHeights == nil {
 		ready := slices.DeleteFunc(slices.Sorted(maps.Keys(census.NodeStates.ByOrdinal)), func(ordinal int) bool {

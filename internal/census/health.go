@@ -33,24 +33,24 @@ const (
 // Reason is the cause of a state, as a code that callers can compare.
 type Reason string
 
-// The reasons of a validator's state.
+// The reasons for a validator's state. "Node" means the chain node, except in ReasonNodeLost.
 const (
 	ReasonSigning          Reason = "Signing"
 	ReasonJoining          Reason = "Joining"      // entered the set within the last commits
 	ReasonNotSigning       Reason = "Silent"       // does not sign, and neither pod nor node shows why
 	ReasonMissesBlocks     Reason = "MissesBlocks" // signs, but too few blocks for the slashing window
-	ReasonWrongKey         Reason = "WrongKey"
+	ReasonWrongKey         Reason = "WrongKey"     // the chain node runs with another consensus key
 	ReasonNotSynced        Reason = "NotSynced"
 	ReasonNoPeers          Reason = "NoPeers"
-	ReasonStuck            Reason = "NodeStuck" // the chain continues without the node
+	ReasonStuck            Reason = "NodeStuck" // the chain node has stopped, while the chain continues
 	ReasonNodeUnreachable  Reason = "NodeUnreachable"
 	ReasonPodMissing       Reason = "PodMissing"
 	ReasonClusterUnknown   Reason = "ClusterUnknown" // its Kubernetes cluster cannot be read
-	ReasonPodOverdue       Reason = "PodOverdue"     // still exists after its deletion time
+	ReasonPodOverdue       Reason = "PodOverdue"     // the pod still exists after its deletion time
 	ReasonNodeLost         Reason = "NodeLost"       // the pod's Kubernetes node does not respond
 	ReasonPodTerminating   Reason = "PodTerminating"
 	ReasonPodCrashing      Reason = "PodCrashing"
-	ReasonPodStuck         Reason = "PodStuck" // cannot be scheduled or started
+	ReasonPodStuck         Reason = "PodStuck" // the pod cannot be scheduled or started
 	ReasonPodNotReady      Reason = "PodNotReady"
 	ReasonJailed           Reason = "Jailed"
 	ReasonTombstoned       Reason = "Tombstoned"
@@ -59,7 +59,7 @@ const (
 	ReasonKeyMoved         Reason = "Elsewhere" // its key was handed over to another network
 )
 
-// The reasons of a chain's state. A validator with a healthy pod on a halted chain also has ReasonHalted.
+// The reasons for a chain's state. A validator with a healthy pod on a halted chain also has ReasonHalted.
 const (
 	ReasonProducing            Reason = "Producing"
 	ReasonIdle                 Reason = "Idle"
@@ -71,8 +71,8 @@ const (
 type Verdict struct {
 	State  State  `json:"state"`
 	Reason Reason `json:"reason"`
-	// Message explains the reason. It contains no age or moving height, so that it can be stored
-	// in a condition without causing a write at every reconciliation.
+	// Message explains the reason. It contains no value that changes by itself, such as an age or the current height.
+	// It can therefore be stored in a condition without causing a write at every reconciliation.
 	Message string `json:"message,omitempty"`
 }
 
@@ -94,6 +94,7 @@ func (c *Census) validatorHealth(validator Validator) Verdict {
 	if reason, message := whyInactive(validator); reason != "" {
 		return Verdict{Inactive, reason, message}
 	}
+	// From here on, an empty reason means that the pod has no problem.
 	reason, message := PodProblem(validator.Pod, c.TakenAt)
 	if c.IsPodUnknown(validator) {
 		reason, message = ReasonClusterUnknown, "the pod is unknown, because "+c.NodeStates.ByOrdinal[validator.Ordinal].NoPodReason
@@ -101,6 +102,7 @@ func (c *Census) validatorHealth(validator Validator) Verdict {
 	switch signs := c.IsSigning(validator); {
 	case signs && reason == "" &&
 		validator.SharesSigner && !c.IsReadyAndSynced(validator):
+		// The signatures come from another node that uses the same remote signer.
 		reason, message = c.whyNotSigning(validator)
 		return Verdict{Degraded, reason, message}
 	case signs && reason == "" && c.describeExcessiveMisses(validator) != "":
@@ -177,7 +179,7 @@ func PodProblem(pod *corev1.Pod, now time.Time) (Reason, string) {
 	return "", ""
 }
 
-// PodAdvice is the safe next step for a pod that may still run on an unreachable Kubernetes node;
+// PodAdvice returns the safe next step for a pod that may still be running on an unreachable Kubernetes node. It is
 // empty for any other pod.
 func PodAdvice(pod *corev1.Pod, now time.Time) remedy.Advice {
 	if reason, _ := PodProblem(pod, now); reason == ReasonNodeLost || reason == ReasonPodOverdue {
@@ -210,7 +212,8 @@ func (c *Census) IsUnverifiedNewcomer(address string, requiredBlocks int) bool {
 }
 
 // TolerableFailures returns how many signing validators may fail before the chain halts, if those with the most power
-// fail first. A newcomer of this network counts as signing only after requiredBlocks consecutive signatures.
+// fail first. A validator of this network that has just joined the set counts as signing only after requiredBlocks
+// consecutive signatures.
 func (c *Census) TolerableFailures(requiredBlocks int) int {
 	if c.IsHalted() {
 		return 0
@@ -230,9 +233,9 @@ func (c *Census) TolerableFailures(requiredBlocks int) int {
 	return power.ToleratedFailures(livePowers)
 }
 
-// OutageWouldCostSignatures reports whether an outage would make a validator miss blocks that it would otherwise
-// sign. Unlike CountsAsLive, it is also true for a validator that has just returned or has missed a vote. Use
-// CountsAsLive to count a quorum, and this method to protect a validator from being jailed.
+// OutageWouldCostSignatures reports whether an outage would make a validator miss blocks that it would otherwise sign.
+// Unlike CountsAsLive, it is also true for a validator with a ready pod that signs only some blocks, for example just
+// after a restart. Use CountsAsLive to count a quorum, and this method to protect a validator from being jailed.
 func (c *Census) OutageWouldCostSignatures(validator Validator) bool {
 	return c.CountsAsLive(validator.Identity.Address) || c.SignedRecently(validator.Identity.Address) && workload.IsReady(validator.Pod)
 }

@@ -12,8 +12,9 @@ import (
 // the pods and the chain), or from status.roster, the list of validators in the ValidatorNetwork's status.
 
 // ReasonKeyMismatch means that a validator's Secret does not hold its consensus key. Census.Health never returns it,
-// because the running pod may still sign. The state may be intended: a user edits the Secret before a key rotation,
-// and before a handover (a move of the key to a remote signer or another network).
+// because the running pod keeps the key that it has loaded, and can still sign. The mismatch is not always a mistake: a
+// user edits the Secret before a key rotation, and before a handover (a move of the key to a remote signer or another
+// network).
 const ReasonKeyMismatch Reason = v1alpha1.ReasonKeyMismatch
 
 // KeyFinding returns the finding for a validator whose next pod would get another key than the staked one.
@@ -47,7 +48,8 @@ func RecordedKeyFindings(vnet *v1alpha1.ValidatorNetwork, halted bool) (all []Fi
 	return all
 }
 
-// KeyFinding returns the finding for the key that the subject's roster entry records. It needs no census.
+// KeyFinding returns the finding for the key mismatch that the validator's entry in status.roster records, if any. It
+// needs no census.
 func (s FindingSubject) KeyFinding(entry v1alpha1.RosterEntry) (_ Finding, found bool) {
 	message := describeKeyMismatch(entry)
 	if message == "" {
@@ -64,6 +66,8 @@ func recommendKeyRestore(subject FindingSubject) Recommendation {
 	finish := remedy.Rotate(subject.name())
 	switch {
 	case awaitsIncomingKey(subject.entry):
+		// Another network is handing the key over to this network, and the node runs with a temporary key until then.
+		// In the command, the parameter floor is the height above which the new signer is allowed to sign.
 		undo = remedy.UseTemporaryKey.WithText("restore the temporary key in the Secret")
 		finish = remedy.Handover(subject.name()).WithParameter(operation.ParamSide, "in").WithParameter(operation.ParamFloor, "HEIGHT")
 	case subject.entry.KeyMismatch == SecretPublicOnly:

@@ -36,8 +36,8 @@ func secretEntryNames(vnet *v1alpha1.ValidatorNetwork, ordinal int) keys.Entries
 	}
 }
 
-// LoadKeys reads a validator's keys from the data of its Secret, which several validators may share. The operator
-// key is optional.
+// LoadKeys reads a validator's keys from the data of its Secret, which several validators may share. The operator key
+// is optional. source names the Secret in errors.
 func LoadKeys(vnet *v1alpha1.ValidatorNetwork, data map[string][]byte, source string, ordinal int) (keys.Validator, error) {
 	entryNames := secretEntryNames(vnet, ordinal)
 	if _, hasOperatorKey := data[entryNames.Operator]; !hasOperatorKey {
@@ -62,6 +62,7 @@ func (col *Collector) ReadKeys(ctx context.Context, ordinals []int) (map[int]key
 
 func (col *Collector) readValidatorKeys(ctx context.Context, ordinal int) (keys.Validator, error) {
 	layout := roster.LayoutOf(col.Network)
+	// Several nodes may sign for one validator. They all use that validator's keys.
 	ordinal = layout.ValidatorOf(ordinal)
 	if key := layout.PublicKey(ordinal); key != nil {
 		return withOperatorAddress(col.Network, keys.Validator{Ordinal: ordinal, Consensus: key, Source: "spec.workload.nodes"}), nil
@@ -100,21 +101,26 @@ func (col *Collector) RecordedKey(ordinal int) (validatorKeys keys.Validator, re
 		}
 		key, err := base64.StdEncoding.DecodeString(entry.PublicKey)
 		if err == nil && len(key) == ed25519.PublicKeySize && keys.Address(key) == entry.Address {
-			return keys.Validator{Ordinal: ordinal, Consensus: key, HasRemoteSigner: entry.RemoteSigner, OperatorAddress: entry.Operator, Source: KeySourceRoster}, true
+			return keys.Validator{
+				Ordinal: ordinal, Consensus: key, HasRemoteSigner: entry.RemoteSigner, OperatorAddress: entry.Operator, Source: KeySourceRoster,
+			}, true
 		}
 	}
 	return validatorKeys, false
 }
 
-// KeySourceRoster is the source of the keys that RecordedKey returns.
+// KeySourceRoster is the value of keys.Validator.Source for keys that come from status.roster; see RecordedKey.
 const KeySourceRoster = "status.roster"
 
 // findSuppliedKeys handles validators whose move to another cluster has stalled because the private key was missing.
 // It sets Validator.KeySupplied if the Secret now holds that key. The field stays false if the Secret cannot be read.
 func (col *Collector) findSuppliedKeys(ctx context.Context, census *Census) {
 	for _, entry := range col.Network.Status.Roster {
+		// A Transition is the record of an unfinished change of the validator.
 		ordinal, move := int(entry.Ordinal), entry.Transition
 		stalled := move != nil && move.ToCluster != "" && move.Stalled != ""
+		// MinSigningHeight is set once the old signer is proven to have stopped. Side is set only for a move between
+		// two networks. With a remote signer, the Secret needs no private key.
 		if stalled && move.MinSigningHeight > 0 && move.Side == "" &&
 			!move.RemoteSigner && census.NodeStates.ByOrdinal[ordinal].ClusterErr == nil {
 			secretKeys, err := col.readValidatorKeys(ctx, ordinal)

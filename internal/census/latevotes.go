@@ -22,11 +22,12 @@ const (
 	HistoryWindow = 60
 	// MaxMissedCommits is the number of commits in a row without a vote after which every validator counts as stopped.
 	MaxMissedCommits = 20
-	// A validator counts as often late if it has at least minLateGaps gaps of at most maxShortGap commits. This
-	// excludes a restart, which leaves only one gap, and a crash loop, which leaves longer gaps.
+	// minLateGaps and maxShortGap define "often late": the validator has at least minLateGaps gaps of at most
+	// maxShortGap commits each. This excludes a restart, which leaves only one gap, and a crash loop, which leaves
+	// longer gaps.
 	minLateGaps, maxShortGap = 3, 4
-	// minChainLateShare is the chain-wide share of late votes at which every validator is expected to be late at
-	// times.
+	// minChainLateShare is a share of all votes on the chain. If at least this share is late, lateness is normal for
+	// the chain, and is tolerated from every validator.
 	minChainLateShare = 0.04
 	// falseAlarmProbability is the accepted probability that a healthy validator counts as stopped.
 	falseAlarmProbability = 1e-4
@@ -35,8 +36,8 @@ const (
 // voteStats counts a validator's votes between its first and its last signature. Gaps of MaxMissedCommits or more are
 // outages, and are not counted.
 type voteStats struct {
-	commits, missed int
-	gaps, shortGaps int
+	commits, missed int // missed counts the commits without the validator's vote
+	gaps, shortGaps int // shortGaps counts the gaps of at most maxShortGap commits
 	longestGap      int
 }
 
@@ -44,6 +45,7 @@ func voteStatsOf(commits []chain.Commit, address string) voteStats {
 	return voteStatsBy(chain.Commit.Signed, commits, address)
 }
 
+// voteStatsBy is like voteStatsOf, but hasVote decides what counts as a vote.
 func voteStatsBy(hasVote func(chain.Commit, string) bool, commits []chain.Commit, address string) (stats voteStats) {
 	gap := 0
 	for _, commit := range commits {
@@ -87,17 +89,19 @@ func (vs voteStats) missedShare() float64 { return float64(vs.missed) / float64(
 
 // stopThreshold returns how many missed commits in a row are too many to be explained by late votes.
 func (vs voteStats) stopThreshold() int {
-	// A slow node misses its votes in bursts, so a gap may continue more often than it begins.
+	// A slow node misses its votes in bursts, so a miss is more likely right after another miss. Use the higher of two
+	// estimates: the overall share of misses, and the share of misses that another miss follows.
 	return shortestUnlikelyGap(max(vs.missedShare(), float64(vs.missed-vs.gaps)/float64(vs.missed)))
 }
 
-// shortestUnlikelyGap returns the gap length whose probability is below falseAlarmProbability, at most
-// MaxMissedCommits. continueProbability is the probability that a gap extends to the next commit.
+// shortestUnlikelyGap returns the length of the shortest gap whose probability is below falseAlarmProbability. The
+// result is at most MaxMissedCommits. continueProbability is the probability that a gap extends to the next commit.
 func shortestUnlikelyGap(continueProbability float64) int {
 	return min(MaxMissedCommits, int(math.Ceil(math.Log(falseAlarmProbability)/math.Log(continueProbability))))
 }
 
-// lateVotesOf sums the commits of all validators, and the gaps of the validators that are often late.
+// lateVotesOf measures how common late votes are among the given validators. It counts the commits of all of them, but
+// the misses only of those that are often late. The other validators' misses are taken to be outages.
 func lateVotesOf(commits []chain.Commit, validators []chain.SetMember) (total voteStats) {
 	for _, m := range validators {
 		stats := voteStatsOf(commits, m.Address)
@@ -158,8 +162,8 @@ func (c *Census) UsualMissShare(address string) float64 {
 }
 
 // WithConfirmedPower returns a copy of the census whose live power excludes often-late validators that signed neither
-// of the last two commits. Such a validator still counts as live for some blocks after it has stopped. A change that
-// needs a quorum must therefore wait until the remaining power suffices.
+// of the last two commits. Such a validator may have stopped, although it counts as live until its gap reaches its stop
+// threshold. A change that needs a quorum must therefore not rely on its power.
 func (c *Census) WithConfirmedPower() *Census {
 	confirmed := *c
 	for _, setEntry := range c.ConsensusSet.Members {
@@ -180,14 +184,18 @@ func (col *Collector) needsHistory(census *Census) bool {
 			workload.StartedAt(validator.Pod).After(census.Commits[0].Time))
 	}
 	for _, entry := range col.Network.Status.Roster {
+		// A Transition is an unfinished change of the validator, such as a restart.
 		starting[entry.Address] = starting[entry.Address] || entry.Transition != nil
 	}
 	unexplainedGaps := 0
 	for _, setEntry := range census.ConsensusSet.Members {
 		stats := voteStatsOf(census.Commits, setEntry.Address)
+		// Lateness is not suspected of a validator that is starting or has just joined, or of an external validator
+		// that has signed nothing.
 		explained := starting[setEntry.Address] ||
 			census.JoinedRecently(setEntry.Address) || stats.commits == 0 && !managed[setEntry.Address]
-		missesInBursts := managed[setEntry.Address] && len(census.Commits)-(stats.commits-stats.missed) > maxShortGap
+		signedCount := stats.commits - stats.missed
+		missesInBursts := managed[setEntry.Address] && len(census.Commits)-signedCount > maxShortGap
 		if stats.gaps > 1 ||
 			!explained && (!census.CountsAsLive(setEntry.Address) || missesInBursts) {
 			return true
@@ -212,7 +220,7 @@ func (col *Collector) readHistory(ctx context.Context, census *Census, endpoint 
 	} else {
 		cached = nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, nodeTimeout) // a slow witness must not delay a rollback
+	ctx, cancel := context.WithTimeout(ctx, nodeTimeout) // the endpoint may be a slow third-party node, and a rollback may be waiting for this census
 	defer cancel()
 	older, err := col.readLastCommits(ctx, endpoint, firstHeight-1, int(firstHeight-fromHeight))
 	if err != nil {

@@ -22,8 +22,8 @@ import (
 // of a Census, the observed state of the pods and the chain at one moment. Nodes are identified by their ordinal,
 // their number in the network.
 
-// passwordVariable is the environment variable that replaces {password} in the nodes' RPC URLs. The password then
-// needs to be stored only in a Secret.
+// passwordVariable is the environment variable that replaces {password} in the nodes' RPC URLs. The password can then
+// come from a Secret, and does not appear in the ValidatorNetwork.
 const passwordVariable = "ROLLCALL_RPC_PASSWORD"
 
 // Endpoint returns the RPC endpoint of a node. If passwordVariable is unset, {password} is not replaced, and the
@@ -58,6 +58,8 @@ func (col *Collector) QueryNodeStatus(ctx context.Context, ordinals []int) (map[
 func (col *Collector) queryNodes(ctx context.Context, census *Census, ordinals []int) (responseCount int, err error) {
 	nodes, errs := col.QueryNodeStatus(ctx, ordinals)
 	for _, ordinal := range ordinals {
+		// fault.Config means that the node serves another chain. For a follower (a non-validator node), that is only
+		// recorded in NodeErr.
 		if fault.HasCode(errs[ordinal], fault.Config) && !roster.IsFollower(ordinal) {
 			return 0, errs[ordinal]
 		}
@@ -130,6 +132,7 @@ func (c *Census) IsSynced(validator *Validator) (bool, string) {
 		return false, fmt.Sprintf("does not respond to RPC requests: %v", validator.NodeErr)
 	case validator.Node == nil:
 		return false, "was not queried"
+	// MayUseKey is false only if the node reports another key.
 	case !validator.IsFollower() && !validator.Node.MayUseKey(validator.Identity.Address):
 		return false, fmt.Sprintf("runs with consensus key %s instead of %s", validator.Node.Address, validator.Identity.Address)
 	case c.isIsolated(validator): // such a node also reports that it is catching up
@@ -179,7 +182,7 @@ func (c *Census) SyncedNodes(excluded ...int) []int {
 		}
 	}
 	slices.SortStableFunc(synced, func(a, b *Validator) int {
-		if a.IsFollower() != b.IsFollower() {
+		if a.IsFollower() != b.IsFollower() { // followers have higher ordinals than all other nodes
 			return cmp.Compare(a.Ordinal, b.Ordinal)
 		}
 		return cmp.Compare(b.Node.Height, a.Node.Height)

@@ -55,7 +55,8 @@ func (col *Collector) WithOperatorKey(ctx context.Context, validatorKeys keys.Va
 	}
 	cluster := col.Layout.Cluster(validatorKeys.Ordinal)
 	if validatorKeys.Source == KeySourceRoster {
-		// The keys came from the status, because the validator's cluster is unreachable.
+		// The keys came from status.roster, which means that the validator's cluster is unreachable. Look for the
+		// operator key in this process's own cluster instead.
 		cluster = col.Clients.Cluster
 	}
 	secret, err := col.Clients.ForCluster(cluster).Kube.CoreV1().Secrets(namespace).Get(ctx, name, metav1.GetOptions{})
@@ -73,8 +74,8 @@ func (col *Collector) WithOperatorKey(ctx context.Context, validatorKeys keys.Va
 }
 
 // withOperatorAddress adds the operator address from the spec, or else from status.roster. If the validator's Secret
-// has an operator key, status.roster is not used here, because the workflow step load-keys compares that key with the
-// recorded address.
+// has an operator key, the address follows from that key, and status.roster is not used. The workflow step load-keys
+// checks that the key matches the recorded address.
 func withOperatorAddress(vnet *v1alpha1.ValidatorNetwork, validatorKeys keys.Validator) keys.Validator {
 	validatorKeys.OperatorAddress = vnet.Spec.Stake.Profile(roster.LayoutOf(vnet).Name(validatorKeys.Ordinal)).Operator
 	if validatorKeys.OperatorAddress != "" || len(validatorKeys.Operator) > 0 {
@@ -88,14 +89,15 @@ func withOperatorAddress(vnet *v1alpha1.ValidatorNetwork, validatorKeys keys.Val
 	return validatorKeys
 }
 
-// recordedOperatorApplies reports whether the operator in a roster entry still applies to the validator whose Secret holds
-// the given consensus address. A validator without a stake may change its operator.
+// recordedOperatorApplies reports whether the operator address in an entry of status.roster is still valid. address is
+// the consensus address of the key that is now in the validator's Secret. A user is free to give a validator without a
+// stake another operator.
 func recordedOperatorApplies(entry v1alpha1.RosterEntry, address string) bool {
 	switch chain.Status(entry.State) {
 	case chain.Bonded, chain.Waiting, chain.Jailed, chain.Moved:
 		return true
-	case chain.Unstaking, chain.Tombstoned:
+	case chain.Unstaking, chain.Tombstoned: // with a new consensus key, it is a new validator
 		return entry.Address == address
 	}
-	return entry.Transition != nil
+	return entry.Transition != nil // without a stake, the address is valid only during an unfinished change
 }

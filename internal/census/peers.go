@@ -16,11 +16,10 @@ import (
 // This file reads the mesh, the graph of peer connections between the chain nodes. The mesh is an optional part of a
 // Census, the observed state of the pods and the chain at one moment.
 
-// QueryMesh returns the peer connections of the given nodes, which need not be synced. If the census was taken a
-// moment ago, its peer lists are reused. The census may be nil.
+// QueryMesh returns the peer connections of the given nodes, which need not be synced. A node that does not respond is
+// left out. If the census was taken a moment ago, its peer lists are reused. The census may be nil.
 func (col *Collector) QueryMesh(ctx context.Context, census *Census, ordinals []int) mesh.Mesh {
 	nodes, _ := queryByOrdinal(ordinals, func(ordinal int) (mesh.Node, error) {
-		// A node that does not respond is left out.
 		if census.IsFresh() {
 			if validator := census.Get(ordinal); validator != nil && validator.Node != nil && validator.Node.Links != nil {
 				return mesh.Node{PeerConnections: *validator.Node.Links}, nil
@@ -28,8 +27,10 @@ func (col *Collector) QueryMesh(ctx context.Context, census *Census, ordinals []
 		}
 		ctx, cancel := context.WithTimeout(ctx, timeoutOf(ordinal))
 		defer cancel()
-		if linked, ok := col.Adapter.(chain.PeerReporter); ok {
-			links, err := linked.Links(ctx, col.endpoint(ordinal))
+		if reporter, ok := col.Adapter.(chain.PeerReporter); ok {
+			links, err := reporter.Links(ctx, col.endpoint(ordinal))
+			// Safety check: a node whose peers cannot be read is left out of the mesh, so that no restart relies on its
+			// connections. Only a test can disable the check, and the node then counts as connected.
 			if err != nil && control.Disabled("unknown-peers") {
 				return mesh.Node{HasUnidentifiedPeers: true}, nil
 			}
@@ -61,8 +62,8 @@ func (col *Collector) ReadMeshForFollowerRestart(ctx context.Context, census *Ce
 	}
 }
 
-// readMeshIfNeeded reads the peer connections only if a node has no peers, or if a follower would run past the
-// validators' halt height. A healthy network needs no extra requests.
+// readMeshIfNeeded reads the peer connections in only two cases: a node has no peers, or the validators are set to stop
+// at a halt height while a follower is not. A healthy network needs no extra requests.
 func (col *Collector) readMeshIfNeeded(ctx context.Context, census *Census) {
 	willHalt := func(v Validator) bool { return workload.HaltHeight(workload.NodeContainer(v.Pod)) > census.Height }
 	willRunPastHalt := func(v Validator) bool {
@@ -80,8 +81,8 @@ func (col *Collector) readMeshIfNeeded(ctx context.Context, census *Census) {
 // connection to its previous pod, which had the same node ID. It is empty if no node holds such a connection.
 func ExplainDuplicateNodeID(nodeStates *workload.NodeStates, connections mesh.Mesh, ordinal int) string {
 	stale := connections.StaleConnectionsTo(ordinal)
-	// If the stale connection leads to the pod's current IP address, no previous pod is involved. The node's
-	// connections have only just been cut.
+	// A stale connection to the pod's current IP address does not come from a previous pod. It only means that the
+	// connection was cut a moment ago, and that the peer has not noticed yet.
 	if len(stale) == 0 || stale[0].IP == "" || stale[0].IP == nodeStates.ByOrdinal[ordinal].Pod.Status.PodIP {
 		return ""
 	}

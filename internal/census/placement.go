@@ -11,7 +11,7 @@ import (
 // on a Census, the observed state of the pods and the chain at one moment.
 
 // ReadZones stores the zone of each pod's Kubernetes node in the census. If a pod has no zone label, it reads the
-// Node object. It skips the Nodes that it cannot read.
+// Node object. It skips the Node objects that it cannot read.
 func (col *Collector) ReadZones(ctx context.Context, census *Census) {
 	census.zones = col.nodeReader.Zones(ctx, col.Clients, census.NodeStates.Pods())
 }
@@ -35,7 +35,8 @@ func (c *Census) Locate(zones domains.Zones, validator Validator) domains.Locati
 // Placement returns the voting power of the consensus set, with the location of each of this network's validators.
 func (c *Census) Placement() domains.Placement { return c.placement(c.IsSigning) }
 
-// PlacementIgnoringMissedVotes is like Placement, but a validator that has only missed some votes counts as signing.
+// PlacementIgnoringMissedVotes is like Placement, but a validator that signs only some of the blocks counts as signing
+// too.
 func (c *Census) PlacementIgnoringMissedVotes() domains.Placement {
 	return c.placement(func(v Validator) bool { return !c.IsHalted() && c.OutageWouldCostSignatures(v) })
 }
@@ -52,10 +53,12 @@ func (c *Census) placement(isSigning func(Validator) bool) domains.Placement {
 		node := c.WorkingNodeOf(validator)
 		placed := domains.Validator{Name: c.NodeStates.Layout.Name(validator.Ordinal), Location: c.Locate(zones, node),
 			Power: validator.Power(), IsSigning: isSigning(validator)}
+		// c.Power.Live includes only the validators for which c.IsSigning is true. Add those that only the more lenient
+		// isSigning accepts.
 		if placed.IsSigning && !c.IsSigning(validator) {
 			result.Power.Live += placed.Power
 		}
-		if placed.IsSigning && !c.MayHavePod(node) { // it signed the last commits, but has lost its pod since
+		if placed.IsSigning && !c.MayHavePod(node) { // the validator signed the last commits, but has lost its pod since
 			placed.IsSigning, result.Power.Live = false, result.Power.Live-placed.Power
 		}
 		result.Validators = append(result.Validators, placed)

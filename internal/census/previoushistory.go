@@ -43,9 +43,9 @@ func (col *Collector) queryBlockTimes(ctx context.Context) blockTimeFunc {
 	}
 }
 
-// findLeftoverNodes returns the nodes whose last block is not in the history of the node with the most recent block.
-// If those nodes are the majority, it returns none. The node with the most recent block may then be the faulty node:
-// it may have lost its volume and started again from genesis.
+// findLeftoverNodes returns the nodes whose last block is not in the history of the node with the most recent block. If
+// those nodes are the majority, it returns none, because the node with the most recent block could then be the faulty
+// node: it might have lost its volume and started again from genesis.
 func (col *Collector) findLeftoverNodes(nodes map[int]chain.Node, timeAt blockTimeFunc) roster.Ordinals {
 	ordinals := slices.DeleteFunc(slices.Sorted(maps.Keys(nodes)), func(ordinal int) bool { return nodes[ordinal].Height == 0 })
 	if len(ordinals) == 0 || !adapters.UsesCometBFT(col.Network.Spec.Chain.Adapter) {
@@ -55,6 +55,7 @@ func (col *Collector) findLeftoverNodes(nodes map[int]chain.Node, timeAt blockTi
 	histories, _ := queryByOrdinal(ordinals, func(ordinal int) (chain.HistoryComparison, error) {
 		return chain.CompareHistory(nodes[ordinal], nodes[newest], func(height int64) (time.Time, error) { return timeAt(newest, height) }), nil
 	})
+	// NewerHistory means that the newest node is on a later history than the node that was compared with it.
 	found := slices.DeleteFunc(slices.Clone(ordinals), func(ordinal int) bool { return histories[ordinal] != chain.NewerHistory })
 	if 2*len(found) > len(ordinals) {
 		return nil
@@ -62,8 +63,8 @@ func (col *Collector) findLeftoverNodes(nodes map[int]chain.Node, timeAt blockTi
 	return found
 }
 
-// predatesRecordedBlock reports whether a node is on an earlier history than status.block: its last block is at
-// least as high, but older.
+// predatesRecordedBlock reports whether a node is on an earlier history than the block that the ValidatorNetwork's
+// status.block records. That is the case if the node's last block is at least as high as the recorded block, but older.
 func (col *Collector) predatesRecordedBlock(node chain.Node) bool {
 	block, recorded := recordedBlock(col.Network)
 	return recorded && adapters.UsesCometBFT(col.Network.Spec.Chain.Adapter) &&
@@ -127,7 +128,8 @@ func DiscardDataAdvice(nodeStates *workload.NodeStates, ordinal int) remedy.Advi
 }
 
 // separateLeftoverNodes separates the nodes on the current history from the leftover nodes. leftoversAhead are the
-// leftover nodes with blocks above the chain's height. Their commits make the validators halt.
+// leftover nodes with blocks above the chain's height. Such nodes send commits of the previous history to their peers,
+// which makes the validators halt. runningCount is the number of nodes that have a pod.
 func (col *Collector) separateLeftoverNodes(
 	ctx context.Context, nodes map[int]chain.Node, runningCount int,
 ) (current map[int]chain.Node, leftovers, leftoversAhead roster.Ordinals) {

@@ -72,8 +72,8 @@ func (c *Census) BlockToRecord() *v1alpha1.BlockStatus {
 	return &v1alpha1.BlockStatus{Height: c.Commits[1].Height, Time: c.Commits[1].Time.UTC().Format(time.RFC3339Nano)}
 }
 
-// recordedBlock returns status.block. It is ignored if it is above status.height, so clearing the height also
-// clears the block.
+// recordedBlock returns status.block. A block above status.height counts as not recorded, so a user who clears
+// status.height need not clear status.block too.
 func recordedBlock(vnet *v1alpha1.ValidatorNetwork) (_ chain.Commit, recorded bool) {
 	stored := vnet.Status.Block
 	if stored == nil || stored.Height > vnet.Status.Height {
@@ -83,8 +83,9 @@ func recordedBlock(vnet *v1alpha1.ValidatorNetwork) (_ chain.Commit, recorded bo
 	return chain.Commit{Height: stored.Height, Time: blockTime}, err == nil
 }
 
-// checkChainHistory detects a reset after which the new chain has already passed the recorded height. It usually
-// makes no request: a node that has been running since before the recorded block cannot have another history.
+// checkChainHistory detects a reset after which the new chain has already passed the recorded height. It usually makes
+// no request, because a reset needs a restart of the nodes. If a node has been running since before the recorded block,
+// the chain has not been reset since.
 func (col *Collector) checkChainHistory(ctx context.Context, census *Census) error {
 	syncedNodes := roster.WithoutFollowers(census.SyncedNodes())
 	if len(syncedNodes) == 0 {
@@ -100,6 +101,8 @@ func (col *Collector) checkChainHistory(ctx context.Context, census *Census) err
 		evidence = col.describeBlockMismatch(ctx, col.endpoint(validator.Ordinal), *validator.Node, census.Commits)
 	}
 	for _, upgrade := range col.Network.Status.Upgrades {
+		// A node that runs an image from before a recorded upgrade suggests a reset, so ask whether it has applied the
+		// upgrade.
 		if evidence == "" && slices.Contains(upgrade.PreviousImages, workload.NodeContainer(validator.Pod).Image) {
 			evidence = col.describeMissingUpgrade(ctx, col.endpoint(validator.Ordinal), *validator.Node, upgrade)
 		}
@@ -121,7 +124,8 @@ func (col *Collector) describeBlockMismatch(ctx context.Context, endpoint chain.
 	if !recorded || node.Earliest > block.Height || node.Height == 0 {
 		return ""
 	}
-	// Within one history, a block at or below the recorded height cannot be newer.
+	// If the node's last block is at or below the recorded height, it cannot be newer than the recorded block, unless
+	// the history differs. If the node is further ahead, compare the block at the recorded height instead.
 	differs := node.BlockTime.After(block.Time)
 	if node.Height > block.Height {
 		if len(knownCommits) == 0 || knownCommits[0].Height > block.Height {
@@ -141,8 +145,8 @@ func isAppliedOnChain(upgrade v1alpha1.UpgradeStatus) bool {
 	return upgrade.Applied && !upgrade.Skipped && !upgrade.Unvoted
 }
 
-// describeMissingUpgrade describes a recorded upgrade that a node has not applied, although it has passed the height. It is
-// empty otherwise, or if the query fails.
+// describeMissingUpgrade returns a message if a node has passed the height of a recorded upgrade without applying that
+// upgrade. The result is empty otherwise, or if the query fails.
 func (col *Collector) describeMissingUpgrade(ctx context.Context, endpoint chain.Endpoint, node chain.Node, upgrade v1alpha1.UpgradeStatus) string {
 	history, ok := col.Adapter.(chain.UpgradeHistory)
 	if !ok || !isAppliedOnChain(upgrade) || node.Height <= upgrade.Height+1 {
@@ -165,7 +169,7 @@ func CheckUpgradeNotReplanned(vnet *v1alpha1.ValidatorNetwork, planned chain.Upg
 }
 
 func describeReplannedUpgrade(vnet *v1alpha1.ValidatorNetwork, planned chain.Upgrade, head int64) string {
-	// A lagging node may report a plan whose height has changed since.
+	// A lagging node may still report an old plan, which was later moved to the recorded height. That shows no reset.
 	nodeIsBehind := head > 0 && head+MaxRecordedHeightLead < vnet.Status.Height
 	for _, upgrade := range vnet.Status.Upgrades {
 		if upgrade.Name == planned.Name &&
@@ -190,7 +194,7 @@ type Reset struct {
 // historyReport is the result of comparing one node with the recorded history.
 type historyReport struct {
 	chain.Node
-	evidence string // of another history; empty if there is none
+	evidence string // what shows that the node has another history; empty if nothing does
 }
 
 // ConfirmReset confirms a chain reset by querying every node and every witness. It returns a fault.Refused error if
@@ -225,7 +229,7 @@ func (col *Collector) ConfirmReset(ctx context.Context, nodeStates *workload.Nod
 
 // namedReport is the historyReport of a node or a witness, or the error of its query.
 type namedReport struct {
-	title string
+	title string // the node or the witness, as it is named in messages
 	historyReport
 	err error
 }
@@ -256,6 +260,7 @@ func agreeOnReset(reports []namedReport) (reset Reset, _ error) {
 			reset.ChainID, reset.Evidence = report.ChainID, cmp.Or(reset.Evidence, "the nodes' chain "+report.evidence)
 		}
 	}
+	// More than two thirds of the nodes must have responded.
 	if responseCount := len(reports) - len(failedQueries); responseCount <= 2*len(failedQueries) {
 		return reset, fault.New(fault.Transient, "only %d of %d nodes show a new chain", responseCount, len(reports)).
 			Because("%s", fault.JoinClauses(failedQueries)).

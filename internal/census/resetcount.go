@@ -25,11 +25,11 @@ import (
 func (col *Collector) CountValidatorsInSet(ctx context.Context, nodeStates *workload.NodeStates) (int, error) {
 	nodes, _ := col.QueryNodeStatus(ctx, slices.Sorted(maps.Keys(nodeStates.Pods()))) // any node can report the set
 	witnesses, _ := col.QueryWitnesses(ctx)
-	sources := col.referenceNodes(nodes, witnesses)
-	if len(sources) == 0 {
+	respondingNodes := col.referenceNodes(nodes, witnesses)
+	if len(respondingNodes) == 0 {
 		return 0, fault.New(fault.Transient, "no node reports the validator set of the new chain").WithAdvice("%s", remedy.RunCommandAgain)
 	}
-	highest := slices.MaxFunc(sources, func(a, b referenceNode) int { return cmp.Compare(a.Height, b.Height) })
+	highest := slices.MaxFunc(respondingNodes, func(a, b referenceNode) int { return cmp.Compare(a.Height, b.Height) })
 	set, err := col.Adapter.Set(ctx, highest.endpoint, max(1, highest.Height))
 	if err != nil && highest.Height > 0 {
 		return 0, fmt.Errorf("read the validator set of the new chain: %w", err)
@@ -45,13 +45,16 @@ func (col *Collector) CountValidatorsInSet(ctx context.Context, nodeStates *work
 }
 
 // validatorAddresses returns the consensus addresses of the network's validators. The keys may have changed with the
-// reset, so it prefers the address that the node reports, then the key in the Secret, and then status.roster.
+// reset. The function therefore uses the address that the node reports, or else the key in the Secret, and only as a
+// last resort the address that status.roster recorded for the old chain.
 func (col *Collector) validatorAddresses(ctx context.Context, nodeStates *workload.NodeStates, nodes map[int]chain.Node) []string {
 	recorded := map[int]string{}
 	for _, entry := range col.Network.Status.Roster {
 		recorded[int(entry.Ordinal)] = entry.Address
 	}
 	known := nodeStates.Layout.ListedValidators().Union(nodeStates.ExpectedNodes()).Union(slices.Collect(maps.Keys(recorded)))
+	// Leave out the validators whose key now belongs to another network, and the auxiliary nodes (sentries, and
+	// additional nodes of a validator), which have no key of their own.
 	validators := slices.DeleteFunc(known.Without(ValidatorsWithMovedKey(col.Network)), roster.IsAuxiliary)
 	return concurrent.Map(validators, maxConcurrentRequests, func(ordinal int) string {
 		if address := nodes[ordinal].Address; address != "" {

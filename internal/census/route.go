@@ -17,8 +17,8 @@ import (
 // This file routes RPC requests to chain nodes whose addresses the process cannot reach directly. That is the case
 // for a process outside Kubernetes, and for a pod in a different cluster than the chain node.
 
-// PodProxy is an http.RoundTripper that sends requests for the network's nodes through the pod proxy of each
-// node's API server.
+// PodProxy is an http.RoundTripper that sends requests for the network's nodes through the pods/proxy subresource of
+// the Kubernetes API server, in the cluster that runs the node.
 type PodProxy struct {
 	fallback       http.RoundTripper // for requests that are not addressed to one of the pods
 	apiServerProxy http.RoundTripper
@@ -50,6 +50,7 @@ func buildPodProxy(
 ) *PodProxy {
 	transport := &PodProxy{fallback: fallback, apiServerProxy: workload.NewNodeTransport(clients, vnet), pods: map[string]string{}}
 	layout := roster.LayoutOf(vnet)
+	// Collect every node that could exist: the auxiliary nodes (such as sentries), and all possible validators.
 	ordinals := layout.AuxiliaryNodes()
 	for ordinal := range ordinalLimit(vnet) {
 		ordinals = append(ordinals, ordinal)
@@ -63,8 +64,9 @@ func buildPodProxy(
 	return transport
 }
 
-// ordinalLimit returns an upper bound for the validators' pod ordinals. It can exceed the validator count, because a
-// StatefulSet's ordinals may start above 0, and the pods of removed (retired) validators may still run.
+// ordinalLimit returns an upper bound for the validators' pod ordinals. An ordinal is the number that identifies a node
+// in the network. The bound can exceed the validator count, because a StatefulSet's ordinals may start above 0, and the
+// pods of removed (retired) validators may still run.
 func ordinalLimit(vnet *v1alpha1.ValidatorNetwork) int {
 	limit := int(vnet.Spec.Safety.MaxValidators) + len(roster.RetiredNames(vnet))
 	for _, entry := range vnet.Status.Roster {

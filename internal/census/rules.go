@@ -16,7 +16,7 @@ import (
 // node's pod, or a Census (the observed state of the pods and the chain). A follower is a non-validator node, such as
 // a sentry.
 
-// Rule describes one reason why a node does not work: how to detect it, and how to fix it.
+// Rule describes one reason why a chain node does not work: how to detect it, and how to fix it.
 type Rule struct {
 	Reason Reason
 	// DetectInPod returns a message if the pod shows this reason, and "" otherwise. It is nil for a reason that a pod
@@ -25,7 +25,8 @@ type Rule struct {
 	// DetectInChainNode returns a message if the RPC status of the chain node in a ready pod shows this reason, and
 	// "" otherwise. It may be nil.
 	DetectInChainNode func(*Census, Validator) string
-	Recommend         func(FindingSubject) Recommendation
+	// Recommend returns the advice for a chain node that has this reason.
+	Recommend func(FindingSubject) Recommendation
 }
 
 // Rules are in order of precedence: the first reason that is detected is reported. A rule without a detection
@@ -38,8 +39,7 @@ var Rules = []Rule{
 	{Reason: ReasonPodCrashing, Recommend: recommendReadingCrashLog, DetectInPod: func(p *corev1.Pod, _ time.Time) string {
 		return textIf(workload.IsCrashLooping(p), workload.StartupProblem(p))
 	}},
-	{Reason: ReasonPodStuck, Recommend: recommendInspectingPod, DetectInPod: func(p *corev1.Pod,
-		_ time.Time) string {
+	{Reason: ReasonPodStuck, Recommend: recommendInspectingPod, DetectInPod: func(p *corev1.Pod, _ time.Time) string {
 		return workload.StartupProblem(p)
 	}},
 	{Reason: ReasonPodMissing, Recommend: recommendInspectingWorkload},
@@ -90,6 +90,7 @@ var Rules = []Rule{
 	}},
 }
 
+// podIsReady begins the messages about a chain node that fails although its pod shows no problem.
 const podIsReady = "the pod is ready"
 
 func textIf(condition bool, message string) string {
@@ -114,12 +115,13 @@ func describeOverduePod(pod *corev1.Pod, now time.Time) string {
 		textIf(workload.IsKubernetesNodeLost(pod), ", and that node does not respond")
 }
 
-// whyUnsynced returns why a node that responds is not synced; otherwise it is empty.
+// whyUnsynced returns why a chain node is not synced. It is empty if the node is synced, or does not respond.
 func (c *Census) whyUnsynced(validator Validator) string {
 	synced, reason := c.IsSynced(&validator)
 	return textIf(validator.Node != nil && !synced, reason)
 }
 
+// recommendFencingLostNode returns the advice for a pod that may still be running on an unreachable Kubernetes node.
 func recommendFencingLostNode(subject FindingSubject) Recommendation {
 	return Recommendation{Advice: workload.LostNodeAdvice(subject.Pod)}
 }

@@ -33,7 +33,7 @@ const (
 	SecretUnusable = "Unusable"
 )
 
-// secretsTimeout bounds the reads of Secrets, which must not delay a repair.
+// secretsTimeout bounds the reads of Secrets, so that they do not delay the automatic repair of a validator.
 const secretsTimeout = 5 * time.Second
 
 // KeyMismatchOf returns the value of RosterEntry.KeyMismatch for the keys in a validator's Secret.
@@ -49,7 +49,8 @@ func KeyMismatchOf(vnet *v1alpha1.ValidatorNetwork, entry v1alpha1.RosterEntry, 
 	return effectiveKeyMismatch(entry)
 }
 
-// effectiveKeyMismatch returns an entry's KeyMismatch, unless a rotation, a handover or an unstake has made it harmless.
+// effectiveKeyMismatch returns the KeyMismatch of a roster entry. It returns "" if a key rotation, a handover or an
+// unstake has since made the mismatch harmless.
 func effectiveKeyMismatch(entry v1alpha1.RosterEntry) string {
 	needsPrivateKey := !entry.RemoteSigner && entry.Power > 0
 	switch {
@@ -58,7 +59,7 @@ func effectiveKeyMismatch(entry v1alpha1.RosterEntry) string {
 	case entry.KeyMismatch == SecretPublicOnly && !needsPrivateKey:
 		return ""
 	case entry.KeyMismatch == SecretUnusable && awaitsIncomingKey(entry):
-		return "" // its pod signs nothing yet
+		return "" // the pod does not sign before the handover is complete
 	}
 	return entry.KeyMismatch
 }
@@ -69,8 +70,8 @@ func dependsOnSecret(entry v1alpha1.RosterEntry) bool {
 	return entry.Address != "" && (chain.Status(entry.State).IsEligible() || awaitsIncomingKey(entry))
 }
 
-// awaitsIncomingKey reports whether a validator's key is being handed over to this network. Until then, its node runs
-// with a temporary key, which its entry records.
+// awaitsIncomingKey reports whether a validator's key is being handed over to this network. Until the key arrives, the
+// validator's node runs with a temporary key, whose address is in entry.Address.
 func awaitsIncomingKey(entry v1alpha1.RosterEntry) bool {
 	return chain.Status(entry.State) == chain.Moved && !entry.RemoteSigner
 }
@@ -80,15 +81,19 @@ func awaitsIncomingKey(entry v1alpha1.RosterEntry) bool {
 // restarts and upgrades do not count, because the automatic repair runs them without that step.
 func remoteSignersAreRecorded(vnet *v1alpha1.ValidatorNetwork) bool {
 	completedLoadKeys := func(op v1alpha1.Operation) bool {
+		// IsResumable marks the operations that the automatic repair can run. op.Step is the step that the operation
+		// has reached, so it must be past the first steps.
 		return !operation.Get(op.Type).IsResumable && !slices.Contains([]string{"", "acquire-lock", "load-keys"}, op.Step)
 	}
 	if last := vnet.Status.LastOperation; last != nil && completedLoadKeys(*last) {
 		return true
 	}
+	// HasAcceptedPlan means that an operation has set the validator count, which happens after load-keys.
 	return slices.ContainsFunc(vnet.Status.History, completedLoadKeys) || roster.HasAcceptedPlan(vnet)
 }
 
-// updatedRosterEntry returns a validator's roster entry, updated by the census.
+// updatedRosterEntry returns a copy of a validator's roster entry, with the address, the key mismatch, the staking
+// state and the power that the census has observed.
 func updatedRosterEntry(vnet *v1alpha1.ValidatorNetwork, validator Validator) v1alpha1.RosterEntry {
 	e := v1alpha1.RosterEntry{Ordinal: int32(validator.Ordinal)}
 	if i := slices.IndexFunc(vnet.Status.Roster, func(r v1alpha1.RosterEntry) bool { return r.Ordinal == e.Ordinal }); i >= 0 {

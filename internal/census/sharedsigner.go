@@ -7,9 +7,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// Several chain nodes may sign for one validator through a shared remote signer. The nodes after the primary node are
-// called redundant nodes. A signature does not show which node requested it, so this file evaluates each node by its
-// pod, its height and the key that it reports.
+// Several chain nodes may sign for one validator through a shared remote signer. One of them is the validator's primary
+// node, and the others are called redundant nodes. A signature does not show which node requested it, so this file
+// evaluates each node by its pod, its height and the key that it reports.
 //
 // A Census (the observed state of the pods and the chain) describes every node with the type Validator. That includes
 // redundant nodes, and followers (non-validator nodes, such as sentries).
@@ -20,7 +20,7 @@ func (c *Census) AllNodes() []Validator {
 	return append(slices.Clip(c.Validators), c.AuxiliaryNodes...)
 }
 
-// NodesOf returns all nodes that sign for a node's validator.
+// NodesOf returns all nodes that sign for the same validator as the given node, including that node.
 func (c *Census) NodesOf(node Validator) []Validator {
 	if !node.SharesSigner {
 		return []Validator{node}

@@ -16,8 +16,8 @@ import (
 // a real stop.
 
 const (
-	// minLiveStreak is the number of consecutive latest signatures that make a validator count as live, regardless of
-	// earlier misses. A new validator often misses its first blocks.
+	// minLiveStreak is how many of the latest commits a validator must have signed to count as live regardless of
+	// earlier misses. Without this rule, the first blocks that a new validator often misses would count against it.
 	minLiveStreak = 3
 	// minStopThreshold is the number of missed commits in a row after which a validator that is never late counts as
 	// stopped.
@@ -48,8 +48,8 @@ func (c *Census) HasStoppedSigning(address string) bool {
 	return len(c.Commits) >= minStopThreshold && !c.signedWithin(address, max(minStopThreshold, c.stopThresholds[address]))
 }
 
-// IsMissingBlocks reports whether a validator is missing blocks now. It is false for a validator that has just
-// returned, or has missed only one vote.
+// IsMissingBlocks reports whether a validator is missing blocks now. It is false for a validator that has just resumed
+// signing, or has missed only one vote.
 func (c *Census) IsMissingBlocks(address string) bool {
 	return c.SigningStreak(address) == 0 && !c.CountsAsLive(address)
 }
@@ -93,7 +93,8 @@ func RequiredSignedBlocks(vnet *v1alpha1.ValidatorNetwork) int {
 	return min(int(vnet.Spec.Safety.SignedBlocks), CommitWindow)
 }
 
-// DescribeStreak words a number of required signatures for users. It avoids "in a row" if late votes are tolerated.
+// DescribeStreak formats a number of required signatures for a message, as in "5 blocks in a row". If late votes are
+// tolerated, the blocks need not be consecutive, so the text is "5 recent blocks".
 func (c *Census) DescribeStreak(count int) string {
 	if len(c.stopThresholds) > 0 {
 		return fmt.Sprintf("%d recent blocks", count)
@@ -102,7 +103,8 @@ func (c *Census) DescribeStreak(count int) string {
 }
 
 // SigningStreak returns how many of the latest commits a validator has signed without an interruption. If the
-// validator's votes may be late, only a gap that reaches its stop threshold is an interruption.
+// validator's votes may be late, missed commits are an interruption only if their number in a row reaches the
+// validator's entry in Census.stopThresholds.
 func (c *Census) SigningStreak(address string) int {
 	return c.SigningStreakAbove(address, math.MinInt64)
 }
@@ -137,9 +139,9 @@ func (c *Census) streakAbove(address string, height int64) (count int, startHeig
 	return count, startHeight
 }
 
-// HasSignedSinceStart reports whether a validator counts as live, and has signed at least required commits since its
-// process started at startedAt. Counting as live is enough if the process started before all known commits, or if the
-// chain reports no block times.
+// HasSignedSinceStart reports whether a validator counts as live, and has signed the required number of commits since
+// its process started at startedAt. Counting as live is enough if the process started before all known commits, or if
+// the chain reports no block times.
 func (c *Census) HasSignedSinceStart(address string, startedAt time.Time, required int) bool {
 	if !c.CountsAsLive(address) {
 		return false
@@ -157,7 +159,7 @@ func (c *Census) HasSignedSinceStart(address string, startedAt time.Time, requir
 	return signed >= required || commitsSinceStart == len(commits)
 }
 
-// CommitsOutsideSet returns for how many of the latest consecutive commits a key was outside the validator set.
+// CommitsOutsideSet counts the commits since a key was last in the validator set. It looks only at Census.Commits.
 func (c *Census) CommitsOutsideSet(address string) (count int) {
 	for i := len(c.Commits) - 1; i >= 0; i-- {
 		if _, ok := c.Commits[i].Votes[address]; ok {

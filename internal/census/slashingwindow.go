@@ -29,11 +29,13 @@ func (c *Census) persistentMissShare(validator Validator) float64 {
 		return 0
 	}
 	commits := commitsSince(c.history, validator.Pod.CreationTimestamp.Time)
-	// x/slashing also counts a vote for nil as present.
+	// Use Voted and not Signed, because x/slashing does not count a vote for nil (for no block) as a miss.
 	stats := voteStatsBy(chain.Commit.Voted, commits, validator.Identity.Address)
+	// A few gaps, or a short sample, do not show a pattern.
 	if stats.gaps < minLateGaps || stats.commits < HistoryWindow/2 {
 		return 0
 	}
+	// The longest gap may be a single outage, such as a restart.
 	return stats.withoutLongestGap().missedShare()
 }
 

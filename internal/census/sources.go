@@ -32,9 +32,10 @@ func (col *Collector) source(census *Census, validator *Validator) Source {
 		Endpoint: col.endpoint(validator.Ordinal), Height: validator.Node.Height}
 }
 
-// DataSources returns the synced nodes other than the excluded nodes. The validators' nodes come first, because they
-// have no rate limit. Then come the followers (the network's non-validator nodes) and the witnesses. Within each of
-// the two groups, the node with the highest block is first.
+// DataSources returns the synced nodes, except those whose ordinals (numbers in the network) are in excluded. The
+// result has two groups. The validators' nodes come first, because they have no rate limit. The second group has the
+// followers (the network's non-validator nodes) and the witnesses. Within each group, the node with the highest block
+// is first.
 func (col *Collector) DataSources(census *Census, excluded ...int) (all []Source) {
 	syncedNodes := census.SyncedNodes(excluded...)
 	validatorCount := len(roster.WithoutFollowers(syncedNodes))
@@ -42,6 +43,7 @@ func (col *Collector) DataSources(census *Census, excluded ...int) (all []Source
 		all = append(all, col.source(census, census.Get(ordinal)))
 	}
 	for _, witness := range census.Witnesses {
+		// A witness that is also a follower was already considered above.
 		if witness.Node != nil && census.Height-witness.Node.Height <= maxLagBlocks && !witness.isFollower {
 			all = append(all, witness.source())
 		}

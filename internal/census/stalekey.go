@@ -22,10 +22,11 @@ import (
 //
 // A kubelet stops watching a Secret once the Secret is immutable. It then serves its cached copy until no pod on the
 // Kubernetes node references that name (see pkg/kubelet/util/manager/watch_based_manager.go). Deleting and recreating
-// the Secret does not refresh the copy. A recreated Secret may no longer show that it was immutable, so the other
-// validators' Secrets in the same pod template are checked too.
+// the Secret does not refresh the copy. A recreated Secret might no longer show that it was immutable. The function
+// therefore also checks the other validators' Secrets in the same pod template, which were probably created in the same
+// way.
 func (col *Collector) CheckSecretNotCached(ctx context.Context, ordinal int) error {
-	if control.Disabled("stale-key") {
+	if control.Disabled("stale-key") { // only a test can turn this safety check off
 		return nil
 	}
 	namespace, keySecret, setName := col.Clients.Namespace, SecretName(col.Network, ordinal), col.Layout.StatefulSetName(ordinal)
@@ -37,8 +38,9 @@ func (col *Collector) CheckSecretNotCached(ctx context.Context, ordinal int) err
 		return kube.WrapAPIError(err, "get", "statefulsets", namespace, setName)
 	}
 	mounted := workload.SecretsOf(statefulSet.Spec.Template.Spec)
+	// The kubelet drops its copy when the last pod that mounts the Secret is deleted, so only a shared Secret is at risk.
 	severalPodsMountSecret := workload.Replicas(statefulSet) > 1
-	if col.Layout.HasNamedValidators() {
+	if col.Layout.HasNamedValidators() { // each validator has its own workload
 		severalPodsMountSecret = len(col.Network.Spec.Workload.Names) > 1 && SecretName(col.Network, 0) == SecretName(col.Network, 1)
 	}
 	if !severalPodsMountSecret || !slices.Contains(mounted, keySecret) {
@@ -88,9 +90,9 @@ func (col *Collector) checkPodMountsSecret(ctx context.Context, ordinal int, sec
 		WithAdvice("with the key that the node runs now in that Secret, run %s; then change the key and run this command again", remedy.Roll())
 }
 
-// wasImmutable reports whether a Secret is immutable, or was recreated from the manifest of an immutable Secret. The
-// two labels identify such a manifest, because only the old Rollcall releases that made every Secret immutable set
-// both.
+// wasImmutable reports whether a Secret is immutable, or was recreated from the manifest of an immutable Secret. Old
+// Rollcall releases made every key Secret immutable. Only those releases set both of the labels below, so the labels
+// identify such a manifest.
 func wasImmutable(secret *corev1.Secret) bool {
 	return ptr.Deref(secret.Immutable, false) ||
 		secret.Labels["app.kubernetes.io/part-of"] == "rollcall" && secret.Labels["app.kubernetes.io/component"] == "validator-keys"

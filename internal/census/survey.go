@@ -28,16 +28,16 @@ type nodeReport struct {
 	name               string
 	power              int64
 	pod                *corev1.Pod
-	clusterUnreachable bool        // its Kubernetes cluster cannot be read
-	node               *chain.Node // nil if it does not respond
-	inspection         chain.NodeInspection
-	divergence         string        // how its app hash differs from the chain's; empty if it does not
-	plannedUpgrade     chain.Upgrade // read only from a node that has not executed its last block
-	starting           bool          // its process runs without RPC, and shows no sign of failing
-	hasPreResetData    bool          // its data is from before a chain reset
-	keyRemoved         bool          // an unfinished move to another signer has removed its key
-	wrongKey           string        // why its Secret keeps it from signing
-	log                string        // the tail of the log, and the last termination message
+	clusterUnreachable bool                 // its Kubernetes cluster cannot be read
+	node               *chain.Node          // nil if it does not respond
+	inspection         chain.NodeInspection // the height and app hash of its application, and its consensus state
+	divergence         string               // how its app hash differs from the chain's; empty if it does not
+	plannedUpgrade     chain.Upgrade        // the x/upgrade plan; queried only if the node has not executed its last block
+	starting           bool                 // its process runs and shows no sign of failing, but does not answer RPC yet
+	hasPreResetData    bool                 // its data is from before a chain reset
+	keyRemoved         bool                 // an unfinished move to another signer has removed its key
+	wrongKey           string               // why its Secret keeps it from signing
+	log                string               // the tail of the log, and the last termination message
 }
 
 // survey holds the reports on all chain nodes of a network.
@@ -50,8 +50,8 @@ type survey struct {
 	leftoversAhead roster.Ordinals
 }
 
-// DiagnoseHalt finds the likely cause of a halt. Unlike TakeCensus, it needs no synced node and no Secret. It does
-// not check that the chain is halted.
+// DiagnoseHalt finds the likely cause of a halt. Unlike TakeCensus, which observes a working network, it needs no
+// synced node and no Secret. It does not check that the chain is halted.
 func (col *Collector) DiagnoseHalt(ctx context.Context) (*Diagnosis, error) {
 	surveyed, err := col.surveyNodes(ctx)
 	if err != nil {
@@ -70,7 +70,7 @@ func (col *Collector) DiagnoseHalt(ctx context.Context) (*Diagnosis, error) {
 		diagnosis.attributeToLeftoverNodes(surveyed.nodeStates, surveyed.leftoversAhead)
 	}
 	if unknownNodes := surveyed.nodeStates.UnreadableNodes(); len(unknownNodes) > 0 && !diagnosis.Command.HasSameTypeAndName(remedy.Upgrade()) {
-		// Only an upgrade runs without every cluster.
+		// Every command except upgrade refuses to run while a cluster is unreachable, so suggest no other command.
 		cluster := surveyed.nodeStates.ByOrdinal[unknownNodes[0]].Cluster
 		diagnosis.Remedy = remedy.Text("restore access to cluster " + cluster + ", whose validators may still be signing, then run doctor again")
 		diagnosis.Command = remedy.Command{}
@@ -79,19 +79,19 @@ func (col *Collector) DiagnoseHalt(ctx context.Context) (*Diagnosis, error) {
 }
 
 func (col *Collector) surveyNodes(ctx context.Context) (*survey, error) {
-	units, err := col.Workload.List(ctx)
+	nodeStates, err := col.Workload.List(ctx)
 	if err != nil {
 		return nil, err
 	}
-	pods := units.Pods()
+	pods := nodeStates.Pods()
 	running := roster.Ordinals(slices.Sorted(maps.Keys(pods))).Without(ValidatorsWithMovedKey(col.Network))
-	nodes, _ := col.QueryNodeStatus(ctx, running) // a missing response is itself evidence
+	nodes, _ := col.QueryNodeStatus(ctx, running) // errors are ignored: a node without a response is reported as such
 	witnesses, _ := col.QueryWitnesses(ctx)       // TakeCensus reports a misconfigured witness
 	currentNodes, leftovers, ahead := col.separateLeftoverNodes(ctx, nodes, len(running))
 	power, total := col.votingPower(ctx, currentNodes, witnesses)
 	inspected := col.inspect(ctx, slices.Sorted(maps.Keys(nodes)))
 	diverged := col.findDivergences(ctx, col.referenceNodes(currentNodes, witnesses), inspected, power)
-	ordinals := running.Union(slices.Collect(maps.Keys(power))).Union(units.Layout.Followers())
+	ordinals := running.Union(slices.Collect(maps.Keys(power))).Union(nodeStates.Layout.Followers())
 	recorded := map[int]v1alpha1.RosterEntry{}
 	for _, entry := range col.Network.Status.Roster {
 		recorded[int(entry.Ordinal)] = entry
@@ -101,10 +101,10 @@ func (col *Collector) surveyNodes(ctx context.Context) (*survey, error) {
 		defer cancel()
 		report := nodeReport{
 			ordinal:            o,
-			name:               units.Layout.Name(o),
+			name:               nodeStates.Layout.Name(o),
 			power:              power[o],
 			pod:                pods[o],
-			clusterUnreachable: units.ByOrdinal[o].ClusterErr != nil,
+			clusterUnreachable: nodeStates.ByOrdinal[o].ClusterErr != nil,
 			inspection:         inspected[o],
 			divergence:         diverged[o],
 		}
@@ -116,7 +116,7 @@ func (col *Collector) surveyNodes(ctx context.Context) (*survey, error) {
 			report.wrongKey = describeKeyMismatch(recorded[o])
 		}
 		if upgrader, ok := col.Adapter.(chain.UpgradePlanReporter); ok && report.hasUnexecutedBlock() {
-			report.plannedUpgrade, _ = upgrader.PlannedUpgradeAt(ctx, col.endpoint(o)) // the log may name the upgrade too
+			report.plannedUpgrade, _ = upgrader.PlannedUpgradeAt(ctx, col.endpoint(o)) // if this fails, the log may still name the upgrade
 		}
 		var logTail string
 		if report.pod != nil &&
@@ -127,10 +127,11 @@ func (col *Collector) surveyNodes(ctx context.Context) (*survey, error) {
 		report.readLogs(logTail, time.Now())
 		return report
 	})
-	return &survey{nodeStates: units, ordinals: ordinals, reports: reports, total: total, leftoversAhead: ahead}, nil
+	return &survey{nodeStates: nodeStates, ordinals: ordinals, reports: reports, total: total, leftoversAhead: ahead}, nil
 }
 
-// mayRunKey reports whether a node may still have a key that it loaded before an edit of its Secret.
+// mayRunKey reports whether a node might be running with the key that has the given address. That is possible even if
+// its Secret now holds another key, because a node loads its key only when it starts.
 func (r nodeReport) mayRunKey(address string) bool {
 	if r.node != nil {
 		return r.node.MayUseKey(address)
@@ -138,18 +139,18 @@ func (r nodeReport) mayRunKey(address string) bool {
 	return workload.IsReady(r.pod)
 }
 
-// startMargin is how much longer than its previous attempt a container must run to count as starting, and not as
-// crash-looping.
+// startMargin separates a slow start from a crash loop. A restarted container counts as starting once it has run for
+// startMargin longer than its previous attempt did.
 const startMargin = 30 * time.Second
 
-// readLogs sets log and starting from the pod's status and the end of the node's log.
+// readLogs sets r.log and r.starting from the pod's status and the end of the node's log.
 func (r *nodeReport) readLogs(tail string, now time.Time) {
 	r.log = tail
 	if r.node != nil {
 		return
 	}
-	// Cosmovisor starts the new binary in the same container, so the log still has the upgrade halt. Ignore that
-	// part.
+	// Cosmovisor starts the new binary in the same container, so the log still has the old binary's message that it
+	// halts for the upgrade. Keep only the part from the migration on.
 	var migrating bool
 	r.log, migrating = nodelog.SinceMigration(tail)
 	startedAt, isRunning := runningSince(r.pod)
@@ -160,6 +161,7 @@ func (r *nodeReport) readLogs(tail string, now time.Time) {
 	}
 	// A container in a crash loop also runs for a while, but not much longer than in its previous attempt.
 	outlastsLastAttempt := now.Sub(startedAt) > exit.FinishedAt.Sub(exit.StartedAt.Time)+startMargin
+	// A node that last exited for an upgrade, and now runs the migration, is starting too.
 	r.starting = isRunning &&
 		(outlastsLastAttempt || migrating && missedUpgrade(exit.Message) != "")
 	if !r.starting {
@@ -208,7 +210,8 @@ func (col *Collector) votingPower(ctx context.Context, nodes map[int]chain.Node,
 			setEntry.Power, total = entry.Power, total+entry.Power
 		}
 		if setEntry.Power > 0 && chain.Status(entry.State) != chain.Moved {
-			// Assign the power to the node with the highest block.
+			// Several nodes may sign for one validator through a remote signer. Count its power once, for the node with
+			// the highest block.
 			validatorNodes := layout.NodesOf(roster.Ordinals{int(entry.Ordinal)})
 			power[slices.MaxFunc(validatorNodes, func(a, b int) int { return cmp.Compare(nodes[a].Height, nodes[b].Height) })] = setEntry.Power
 		}

@@ -18,26 +18,28 @@ import (
 // Trial tracks the signatures of a validator that has just been restarted, staked or unjailed.
 // Collector.ObserveTrials updates it.
 type Trial struct {
+	// Address is the validator's consensus address.
 	Address string
-	// CountAboveHeight is the height above which commits count. It rises as commits are counted. With 0, all commits
-	// of the first census count.
+	// CountAboveHeight is the height above which commits count. It rises as commits are counted. If it starts at 0, all
+	// commits of the first observed census count.
 	CountAboveHeight int64
 	// PreviousPod is the validator's pod before the restart; the zero value for a new validator.
 	PreviousPod PreviousPod
-	// TestsNewTemplate is true if the trial decides whether other nodes get the same pod template.
+	// TestsNewTemplate is true if the validator is a canary: other nodes get its pod template only if it passes the trial.
 	TestsNewTemplate bool
 
 	signatures []signature
 	gap        int // commits since the last signature
 
 	earlierCommits    []chain.Commit // the commits before the restart, up to PreviousPod.Height
-	hasEarlierCommits bool
-	othersMissShare   float64 // the other validators' share of late votes, when it was last measured
+	hasEarlierCommits bool           // whether earlierCommits has been read; it may be empty even then
+	othersMissShare   float64        // the other validators' share of late votes, when it was last measured
 	tolerance         tolerance
 }
 
 // PreviousPod is the pod that a restart has replaced.
 type PreviousPod struct {
+	// Address is the consensus address with which that pod signed.
 	Address string
 	// Created is the pod's creation time. Earlier votes are ignored; with the zero value, all votes count.
 	Created time.Time
@@ -57,14 +59,14 @@ type tolerance struct {
 	stopThreshold int     // the number of missed commits in a row that means a real stop
 }
 
-// ObserveTrials adds the new commits of a census to the trials. It also sets each validator's tolerance for late
-// votes in the census, from its votes before the trial and from the other validators' votes. A failed query is
-// repeated in the next call.
+// ObserveTrials adds the new commits of a census to the trials. For each validator on trial, it also replaces the
+// tolerance for late votes in census.stopThresholds. The new tolerance is based on the validator's votes before the
+// trial, and on the other validators' votes. A failed query is repeated in the next call.
 func (col *Collector) ObserveTrials(ctx context.Context, census *Census, trials []*Trial) {
 	if len(trials) == 0 || len(census.Commits) == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, nodeTimeout) // a slow witness must not delay a rollback
+	ctx, cancel := context.WithTimeout(ctx, nodeTimeout) // the commits may come from a slow third-party node, which must not delay a rollback
 	defer cancel()
 	commits := col.commitsFor(ctx, census, trials)
 	if census.stopThresholds == nil {
@@ -83,8 +85,8 @@ func (col *Collector) ObserveTrials(ctx context.Context, census *Census, trials 
 	}
 }
 
-// commitsFor returns the commits of a census, preceded by any that a fast chain has produced since the trials were
-// last updated.
+// commitsFor returns the commits to add to the trials. A census has only the latest commits, so on a fast chain, some
+// commits fall between two censuses. The function reads those too, and returns nil if that fails.
 func (col *Collector) commitsFor(ctx context.Context, census *Census, trials []*Trial) []chain.Commit {
 	commits := census.allCommits()
 	lastSkippedHeight := commits[0].Height - 1
@@ -101,7 +103,8 @@ func (col *Collector) commitsFor(ctx context.Context, census *Census, trials []*
 	return slices.Concat(older, commits)
 }
 
-// addCommits counts the commits from the validator's first signature on.
+// addCommits records the validator's signatures and misses in the commits that are not counted yet. Misses before its
+// first signature do not count.
 func (t *Trial) addCommits(commits []chain.Commit) {
 	for _, commit := range commits {
 		if commit.Height <= t.CountAboveHeight {
@@ -145,8 +148,8 @@ func (c *Census) referenceValidators(trial *Trial, allTrials []*Trial) []chain.S
 	return slices.DeleteFunc(slices.Clone(c.ConsensusSet.Members), func(setEntry chain.SetMember) bool { return setEntry.Address == trial.Address })
 }
 
-// setTolerance uses the most lenient of three baselines: the previous pod's votes, and the other validators' votes
-// before and during the trial.
+// setTolerance sets t.tolerance to the most lenient of three baselines: the previous pod's votes, the other validators'
+// votes before the trial, and the other validators' votes during the trial.
 func (t *Trial) setTolerance(census *Census, referenceValidators []chain.SetMember) {
 	if len(census.history) > 0 {
 		t.othersMissShare = lateVotesOf(census.history, referenceValidators).missedShare()

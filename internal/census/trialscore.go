@@ -19,25 +19,27 @@ import (
 // blocks.
 
 const (
-	// goodShare and badShare are the two hypotheses of the test: the fraction of its expected signatures that a
-	// healthy validator and a faulty validator provide.
+	// goodShare and badShare are the two hypotheses of the test. A healthy validator is assumed to provide 85% of its
+	// expected signatures, and a faulty validator 45%.
 	goodShare, badShare = 0.85, 0.45
-	// passScore and failScore are the logarithms of odds of 100 to 1 and of 1 to 10,000.
+	// passScore and failScore are the scores at which a trial passes and fails. A score is the natural logarithm of the
+	// odds that the validator is healthy: 100 to 1 for passScore, and 1 to 10,000 for failScore.
 	passScore, failScore = 4.6, -9.2
 	// warmUpCommits is the number of commits in which a trial cannot fail, because a new process may be slow at first.
 	warmUpCommits = 30
 	// maxOutages is the number of outages at which a trial fails. The count restarts after HistoryWindow signatures
 	// without an outage.
 	maxOutages = 5
-	// maxSampleCommits is the number of commits after which an undecided trial no longer extends a caller's timeout.
+	// maxSampleCommits limits how long an undecided trial can last. After this many commits, NeedsMoreBlocks returns
+	// false, and the caller stops extending its timeout.
 	maxSampleCommits = 120
 )
 
 // trialResult summarizes the signatures of a trial so far.
 type trialResult struct {
-	score           float64
-	commits, missed int
-	gaps, outages   int
+	score           float64 // compared with passScore and failScore
+	commits, missed int     // missed counts the commits without the validator's signature
+	gaps, outages   int     // gaps does not include the gap that excusedGap selects
 	// timeSinceOutage is the time from the end of the last outage to the last signature.
 	timeSinceOutage time.Duration
 }
@@ -73,9 +75,9 @@ func (t *Trial) evaluate() (result trialResult) {
 	return result
 }
 
-// excusedGap returns the index of the signature after the longest interruption; -1 if there was none. A single
-// interruption may have any cause, so it does not lower the score. It only restarts the count of consecutive
-// signatures.
+// excusedGap selects the one gap that does not lower the score, because a single interruption can have a harmless
+// cause. That is the longest gap, unless late votes explain it. The gap still restarts the count of consecutive
+// signatures. The result is the index of the signature after the gap, or -1 if no gap is excused.
 func (t *Trial) excusedGap() int {
 	longest := slices.MaxFunc(t.signatures, func(a, b signature) int { return a.gap - b.gap }).gap
 	if longest < max(1, t.tolerance.stopThreshold) {
@@ -98,8 +100,8 @@ func (t *Trial) UnmetRequirement(blocks int) string {
 	if !t.isShareProven(result) {
 		return fmt.Sprintf("to sign its expected share of the blocks (%d of %d so far)", result.commits-result.missed, result.commits)
 	}
-	// On a fast chain, a CPU-starved process can sign all required blocks in one time slice, so a minimum duration
-	// applies too.
+	// On a fast chain, the required blocks pass so quickly that even a CPU-starved process can sign them all before it
+	// is throttled. The validator must therefore also keep signing for about one second per required block.
 	minDuration := time.Duration(blocks-1) * time.Second
 	hasTimes := len(t.signatures) > 0 && !t.signatures[0].time.IsZero()
 	if hasTimes && result.timeSinceOutage < minDuration &&
@@ -109,8 +111,7 @@ func (t *Trial) UnmetRequirement(blocks int) string {
 	return ""
 }
 
-// DescribeShortfall describes the signatures of a validator that signs clearly fewer blocks than expected; otherwise
-// it is empty.
+// DescribeShortfall returns a message if the validator signs clearly fewer blocks than expected, and "" otherwise.
 func (t *Trial) DescribeShortfall() string {
 	result := t.evaluate()
 	tooFew := result.score <= failScore && result.gaps >= minLateGaps

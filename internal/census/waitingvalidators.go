@@ -10,15 +10,18 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/control"
 )
 
-// ReadWaitingValidators stores in the census (the observed state of the network) the validators that would enter the
-// active set when the leaving validators are unstaked. The query lists all validators of the chain, so it is skipped
-// unless one of the leaving validators is in the consensus set.
+// ReadWaitingValidators finds the validators that wait for a place in the active set, and stores them in the census
+// (the observed state of the network). When the validators in leaving are unstaked, the strongest waiting validators
+// take their places. A successor that does not sign could cost the chain its quorum, so the quorum check needs this
+// list.
 func (col *Collector) ReadWaitingValidators(ctx context.Context, census *Census, leaving []Validator) error {
-	ranked, ok := col.Adapter.(chain.CandidateLister)
-	if !ok || !slices.ContainsFunc(leaving, func(v Validator) bool { return v.SetEntry != nil }) || control.Disabled("waiting-successor") {
+	// The query lists all validators of the chain, so skip it unless a place in the set becomes free.
+	lister, ok := col.Adapter.(chain.CandidateLister)
+	if !ok || !slices.ContainsFunc(leaving, func(v Validator) bool { return v.SetEntry != nil }) ||
+		control.Disabled("waiting-successor") { // only a test can hide the successors from the quorum check
 		return nil
 	}
-	candidates, err := ranked.Candidates(ctx)
+	candidates, err := lister.Candidates(ctx)
 	if err != nil {
 		return fmt.Errorf("list the validators that wait for a place in the active set: %w", err)
 	}

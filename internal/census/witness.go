@@ -19,9 +19,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// This file queries the witnesses, and cross-checks their blocks with those of the network's own nodes. A witness is
-// an RPC node outside the validators that shows whether the chain continues. The results are part of a Census, the
-// observed state of the pods and the chain at one moment.
+// This file queries the witnesses, and cross-checks their blocks with those of the network's own nodes. A witness is an
+// RPC node that is not one of the network's validators, and so shows whether the chain continues without them. The
+// results are part of a Census, the observed state of the pods and the chain at one moment.
 
 const (
 	// witnessTimeout bounds the query of one witness, including its retries.
@@ -104,6 +104,8 @@ func (col *Collector) QueryWitnesses(ctx context.Context) ([]Witness, error) {
 				w.Err = fault.New(fault.Transient, "it is catching up")
 			default:
 				w.Node = &status
+				// A recent block shows that the chain runs, so the slower witnesses matter less. The argument true
+				// selects the shorter halt threshold, which is for chains that report their consensus phase.
 				if time.Since(status.BlockTime) < halt.Confirmed.MinDuration(true) {
 					shortenDeadline()
 				}
@@ -142,7 +144,7 @@ func (c *Census) WitnessProblem(witness Witness) string {
 	case status == nil:
 		return witness.Err.Error()
 	case c.Height-status.Height > CommitWindow && c.BlockTime.Sub(status.BlockTime) > nodeTimeout+witnessTimeout:
-		// The census itself may take that long.
+		// A smaller lag in time proves nothing: the witness and the nodes may have answered that far apart.
 		return fmt.Sprintf("it is %d blocks behind", c.Height-status.Height)
 	case status.Earliest > 1 && status.Height-status.Earliest < CommitWindow:
 		return fmt.Sprintf("it has fewer than %d blocks", CommitWindow)
@@ -163,11 +165,12 @@ func (c *Census) WitnessProblems() (all []string) {
 // HasUsableWitness reports whether at least one witness is usable.
 func (c *Census) HasUsableWitness() bool { return slices.ContainsFunc(c.Witnesses, c.IsWitnessUsable) }
 
-// RequireOtherObserver returns an error if stopping a validator's node would leave no node that can report what the
-// validator's key signs. factToVerify completes the message "no other node can verify that ...".
+// RequireOtherObserver returns an error if stopping a validator's node would leave no other node or witness from which
+// to read the chain. Rollcall could then not see whether the validator's key still signs blocks. factToVerify completes
+// the message "no other node can verify that ...".
 func (c *Census) RequireOtherObserver(ordinal int, factToVerify string) error {
 	switch {
-	case len(c.SyncedNodes(ordinal)) > 0 || c.HasUsableWitness() || control.Disabled("unobserved-key"):
+	case len(c.SyncedNodes(ordinal)) > 0 || c.HasUsableWitness() || control.Disabled("unobserved-key"): // only a test can disable this check
 		return nil
 	case len(c.Witnesses) > 0:
 		return fault.New(fault.Refused, "no witness and no other synced node of this network can verify that %s", factToVerify).
@@ -178,8 +181,9 @@ func (c *Census) RequireOtherObserver(ordinal int, factToVerify string) error {
 		WithAdvice("%s, and %s", remedy.SetFieldTask("list sentries or other RPC nodes of the chain in", "spec.chain.witnesses"), remedy.RunAgain)
 }
 
-// crossCheck compares the node from which the census was read with every other witness, at the newest canonical
-// commit that both have. If that node is itself a witness, it is also compared with the network's most advanced node.
+// crossCheck is a safety check against reading the wrong chain. primary is the node from which the census was read. The
+// function compares primary with every other witness, at the newest canonical commit that both have. If primary is
+// itself a witness, it is also compared with the network's own node that has the highest block.
 func (col *Collector) crossCheck(ctx context.Context, census *Census, primary Source) error {
 	var others []Source
 	for _, witness := range census.Witnesses {
@@ -206,7 +210,7 @@ func (col *Collector) crossCheck(ctx context.Context, census *Census, primary So
 		case fault.HasCode(err, fault.Refused):
 			return err
 		case witnessNumber == 0 || errors.Is(err, chain.ErrPruned):
-			// The node cannot be compared, which is no fault of a witness.
+			// The failed node is the network's own, or it has pruned the block. Neither is a reason to reject a witness.
 		case fault.HasCode(err, fault.Config):
 			return misconfiguredWitnessError(census.Witnesses[witnessNumber-1], err)
 		default:
@@ -219,6 +223,7 @@ func (col *Collector) crossCheck(ctx context.Context, census *Census, primary So
 // compareBlock compares one block of a node with the same block of the first reference that has it. It returns a
 // fault.Refused error if the blocks differ. Any other error means that the comparison was not possible.
 func (col *Collector) compareBlock(ctx context.Context, node Source, references []Source) error {
+	// The commit of a node's latest block is not final yet, so compare the block before it.
 	height := min(references[0].Height, node.Height) - 1
 	if height < 1 {
 		return nil
@@ -239,7 +244,7 @@ func (col *Collector) compareBlock(ctx context.Context, node Source, references 
 			}
 			continue
 		}
-		// Two chains with the same validators have the same signers, but not the same block times.
+		// Compare the block times as well as the votes, because two different chains can have the same validators.
 		if len(nodeCommits) == 1 && len(referenceCommits) == 1 && nodeCommits[0].Time.Equal(referenceCommits[0].Time) &&
 			maps.Equal(nodeCommits[0].Votes, referenceCommits[0].Votes) {
 			return nil

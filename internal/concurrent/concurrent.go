@@ -1,4 +1,4 @@
-// Package concurrent runs independent requests with a bound on their number.
+// Package concurrent runs independent calls concurrently, with a limit on how many run at a time.
 package concurrent
 
 import (
@@ -7,7 +7,7 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// Map calls do for each item, at most limit at a time, and returns the results in the items' order.
+// Map calls process for each item, at most limit at a time, and returns the results in the items' order.
 func Map[T, R any](items []T, limit int, process func(T) R) []R {
 	var calls errgroup.Group
 	calls.SetLimit(limit)

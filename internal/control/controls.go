@@ -4,8 +4,9 @@ package control
 
 import "os"
 
-// Variable is the environment variable that names the one safety check (guard) to disable in this process. This file
-// is compiled only with the build tag "controls", for tests which verify that a missing check is detected.
+// Variable is the environment variable that names the one safety check (guard) to disable in this process. This file is
+// compiled only with the build tag "controls". As in a control experiment, a test turns one check off, and verifies
+// that the failure which the check prevents then occurs and is detected.
 const Variable = "ROLLCALL_DISABLED_GUARD"
 
 var disabled = os.Getenv(Variable)

@@ -68,7 +68,7 @@ type Error struct {
 	Advice remedy.Advice // the user's next step, as a sentence or a command; may be empty
 }
 
-// Error returns the cause and the advice in one line.
+// Error returns the message of Err and the advice in one line.
 func (e *Error) Error() string {
 	if e.Advice.IsEmpty() {
 		return e.Err.Error()
@@ -76,7 +76,7 @@ func (e *Error) Error() string {
 	return e.Err.Error() + "; " + e.Advice.String()
 }
 
-// Unwrap returns the cause.
+// Unwrap returns Err.
 func (e *Error) Unwrap() error { return e.Err }
 
 // New returns an Error with the given exit code and message. The format may use %w.
@@ -84,7 +84,8 @@ func New(code Code, format string, args ...any) *Error {
 	return &Error{Code: code, Err: errorf(format, args...)}
 }
 
-// errorf is like fmt.Errorf, but rounds durations, and keeps the suggested commands among the arguments as data.
+// errorf is like fmt.Errorf, but rounds durations, and remembers the arguments that are suggested commands
+// (remedy.Command); see formattedError.
 func errorf(format string, args ...any) error {
 	err := fmt.Errorf(format, roundDurations(args)...)
 	if commands := remedy.CommandsInArgs(args); commands != nil {
@@ -108,8 +109,8 @@ func (e *Error) Because(format string, args ...any) *Error {
 	return e
 }
 
-// Wrap adds err as the cause of the failure. If err has its own cause, which was added with Because, a Report shows
-// only that inner cause in its Cause field.
+// Wrap adds err as the cause of the failure. It differs from Because only if err already has a cause from a call of
+// Because. Describe then puts that inner cause into Report.Cause, and the rest of err into Report.Summary.
 func (e *Error) Wrap(err error) *Error {
 	e.Err = Wrap(err, "%w", e.Err)
 	return e
@@ -127,7 +128,7 @@ func Wrap(err error, format string, args ...any) error {
 // causedError stores a failure and its cause separately, so that Describe need not parse the message.
 type causedError struct {
 	failure, cause error
-	separator      segmentRole
+	separator      segmentRole // records whether Because or Wrap has added the cause
 }
 
 func (c *causedError) Error() string {

@@ -26,8 +26,8 @@ func joinWithConjunction(names []string, conjunction string) string {
 }
 
 // JoinClauses joins the first three clauses with semicolons, and counts the rest. It first merges clauses that differ
-// only in the node's name. The clauses usually complete the words "waiting for": "node a to sign" and "node b to
-// sign" become "nodes a and b to sign".
+// only in the node's name. The clauses usually follow the words "waiting for" in a message. For example, "node a to
+// sign" and "node b to sign" become "nodes a and b to sign".
 func JoinClauses(clauses []string) string {
 	clauses = mergeNodeClauses(clauses)
 	if more := len(clauses) - 3; more > 0 {
@@ -36,8 +36,8 @@ func JoinClauses(clauses []string) string {
 	return strings.Join(clauses, "; ")
 }
 
-// nodeClausePattern matches a clause such as "node a to sign". It captures the subject ("node a") and the action ("
-// to sign").
+// nodeClausePattern matches a clause such as "node a to sign". It captures the subject, "node a", and the action, "to
+// sign", with its leading space.
 var nodeClausePattern = regexp.MustCompile(`^((?:validator|follower|node|pod)[- ][\w.-]+)( to .+)$`)
 
 // mergeNodeClauses merges the clauses that have the same action. A merged clause takes the position of its first

@@ -6,8 +6,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// MapAdvice returns err with each piece of advice in its chain replaced by the result of replace. It returns err
-// itself if no advice changes.
+// MapAdvice calls replace for each piece of advice in err and in the errors that it wraps, and returns an error with
+// the results as its advice. It returns err itself if no advice changes.
 func MapAdvice(err error, replace func(remedy.Advice) remedy.Advice) error {
 	if err == nil {
 		return nil
@@ -25,8 +25,8 @@ func MapAdvice(err error, replace func(remedy.Advice) remedy.Advice) error {
 	return &replacedAdviceError{err, slices.DeleteFunc(parts, func(part segment) bool { return part.text.IsEmpty() })}
 }
 
-// ReplaceAdvice replaces every piece of advice in the chain of err with the formatted text. Use it in a caller that
-// has more specific advice than the function that failed.
+// ReplaceAdvice replaces every piece of advice in err, and in the errors that it wraps, with the formatted text. Use it
+// in a caller that has more specific advice than the function that failed.
 func ReplaceAdvice(err error, format string, args ...any) error {
 	return MapAdvice(err, func(remedy.Advice) remedy.Advice { return remedy.New(format, args...) })
 }
@@ -35,7 +35,7 @@ func ReplaceAdvice(err error, format string, args ...any) error {
 // changed in place, because an outer fmt.Errorf has already copied the old advice into its own message.
 type replacedAdviceError struct {
 	err      error
-	segments []segment
+	segments []segment // the parts of the new message
 }
 
 func (r *replacedAdviceError) Error() string { return joinSegments(r.segments).String() }

@@ -12,7 +12,8 @@ type Report struct {
 	Summary string // what failed
 	Cause   string // why, if that is known separately
 	Next    string // advice on what the user can do, one instruction on each line
-	// Commands are the commands in Next, followed by those that the other parts quote.
+	// Commands are the suggested commands that occur in the text: first those in Next, then those in Summary and Cause.
+	// They are kept as data, so that the user's kubectl flags can be added when the report is printed.
 	Commands []remedy.Command
 }
 
@@ -30,6 +31,7 @@ func Describe(err error) Report {
 	}
 	advice := remedy.Join("\n", adviceLines...)
 	report := Report{Next: advice.String(), Commands: slices.Concat(advice.Commands(), joinSegments(statements).Commands())}
+	// Split the text into summary and cause at the first separator from Because or, if there is none, from Wrap.
 	for _, separator := range []segmentRole{roleCauseSeparator, roleWrapSeparator} {
 		if i := slices.IndexFunc(statements, func(part segment) bool { return part.role == separator }); i >= 0 {
 			statements, report.Cause = statements[:i], strings.TrimSpace(joinSegments(statements[i+1:]).String())
@@ -41,12 +43,14 @@ func Describe(err error) Report {
 }
 
 // Message returns an error's text as a remedy.Advice, which keeps the suggested commands in the text as data. If the
-// text ends with advice that contains a command line, Message drops duplicate and generic advice.
+// text ends with advice that contains a command line, Message drops the advice that repeats later advice, and the
+// generic advice of Error.WithDefaultAdvice.
 func Message(err error) remedy.Advice {
 	if err == nil {
 		return remedy.None
 	}
 	parts := segmentsOf(err)
+	// Examine only the last part that is not empty.
 	for _, part := range slices.Backward(parts) {
 		if part.isAdvice() && part.text.HasCommandLine() {
 			return joinSegments(withoutRedundantAdvice(parts))
@@ -58,16 +62,17 @@ func Message(err error) remedy.Advice {
 	return joinSegments(parts)
 }
 
-// Advice returns Next with its commands.
+// Advice returns Next as a remedy.Advice, in which the suggested commands are data again.
 func (r Report) Advice() remedy.Advice { return remedy.RestoreAdvice(r.Next, r.Commands) }
 
-// ToError turns a report back into an error, for example one that was read from a step's log.
+// ToError turns a report back into an error, for example after the report was read from the log of a workflow step.
 func (r Report) ToError(code Code) *Error {
 	return New(code, "%s", remedy.RestoreAdvice(r.Summary, r.Commands)).
 		Because("%s", remedy.RestoreAdvice(r.Cause, r.Commands)).WithAdvice("%s", r.Advice())
 }
 
-// RenderParts returns the three parts as text, with the caller's kubectl flags added to each suggested command.
+// RenderParts returns the three parts as text, with the user's kubectl flags, such as --context, added to each
+// suggested command. caller holds those flags.
 func (r Report) RenderParts(caller remedy.Caller) (summary, cause, next string) {
 	return caller.Render(remedy.RestoreAdvice(r.Summary, r.Commands)),
 		caller.Render(remedy.RestoreAdvice(r.Cause, r.Commands)), caller.Render(r.Advice())

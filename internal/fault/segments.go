@@ -7,8 +7,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// This file splits the message of an error chain into segments: statements, separators before a cause, and advice.
-// The segments let the package print the failure, its cause and the advice on separate lines.
+// This file splits the message of an error, including the errors that it wraps, into segments: statements, separators
+// before a cause, and advice. The segments let the package print the failure, its cause and the advice on separate
+// lines.
 
 // segmentRole is the purpose of a segment in an error message.
 type segmentRole int
@@ -24,7 +25,7 @@ const (
 // segment is a part of an error message: a statement, a separator before a cause, or advice for the user.
 type segment struct {
 	role segmentRole
-	text remedy.Advice
+	text remedy.Advice // used for every role, because this type keeps the suggested commands in a text as data
 }
 
 func (s segment) isAdvice() bool { return s.role == roleAdvice || s.role == roleDefaultAdvice }

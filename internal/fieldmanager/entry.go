@@ -8,11 +8,11 @@ import (
 )
 
 // UserOwnsListItem reports whether a field manager other than Rollcall owns the item with the given name in a list,
-// such as an environment variable. list is the path of that list.
+// such as an environment variable. The argument list is the path of that list in the object.
 func UserOwnsListItem(fields []metav1.ManagedFieldsEntry, name string, list ...string) bool {
-	entry := append(fieldPath(list), fieldpath.PathElement{Key: fieldpath.KeyByFields("name", name)})
+	itemPath := append(fieldPath(list), fieldpath.PathElement{Key: fieldpath.KeyByFields("name", name)})
 	return slices.ContainsFunc(fields, func(e metav1.ManagedFieldsEntry) bool {
 		s, ok := fieldSet(e)
-		return ok && WriterOf(e).Kind != KindRollcall && s.Has(entry)
+		return ok && WriterOf(e).Kind != KindRollcall && s.Has(itemPath)
 	})
 }

@@ -14,8 +14,8 @@ import (
 	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
 )
 
-// RollcallName is the field manager name of Rollcall's own writes. The admission policy keep-replicas recognizes those
-// writes by this name.
+// RollcallName is the field manager name of Rollcall's own writes. The optional admission policy keep-replicas, which
+// lets only Rollcall change a StatefulSet's replicas, recognizes those writes by this name.
 const RollcallName = "rollcall"
 
 // Writer is a field manager that has written a field.
@@ -55,7 +55,9 @@ func WriterOf(e metav1.ManagedFieldsEntry) Writer {
 		return Writer{e.Manager, KindManual}
 	case managerIs(RollcallName) && e.Operation == metav1.ManagedFieldsOperationUpdate:
 		return Writer{e.Manager, KindRollcall}
-	case managerIs("kubectl-create"): // counts as kubectl replace, which later updates the object from the same file
+	case managerIs("kubectl-create"):
+		// An object from kubectl create is later updated from the same file with kubectl replace. Report both under one
+		// name, so that they count as the same writer.
 		return Writer{"kubectl-replace" + ClusterSuffix([]metav1.ManagedFieldsEntry{e}), KindManifest}
 	}
 	return Writer{e.Manager, KindManifest}
@@ -120,8 +122,9 @@ func fieldPath(names []string) (p fieldpath.Path) {
 	return p
 }
 
-// ReleaseField removes the field at path from the entries of Rollcall and of manual changes, and reports whether any of
-// them owned the field. Their ownership would cause a conflict for a server-side apply without force.
+// ReleaseField gives up the ownership of the field at path for all writers of KindRollcall and KindManual, and reports
+// whether any of them owned the field. Otherwise a later server-side apply of a manifest would fail with a conflict,
+// unless it is forced.
 func ReleaseField(fields []metav1.ManagedFieldsEntry, path ...string) (out []metav1.ManagedFieldsEntry, changed bool) {
 	for _, entry := range fields {
 		if WriterOf(entry).Kind != KindManifest && OwnsField(entry, path...) {
@@ -137,8 +140,8 @@ func ReleaseField(fields []metav1.ManagedFieldsEntry, path ...string) (out []met
 	return out, changed
 }
 
-// ReleaseSubtrees removes the fields at and below the paths from Rollcall's entries, and reports whether Rollcall owned
-// any of them.
+// ReleaseSubtrees gives up Rollcall's ownership of the fields at and below the paths, and reports whether Rollcall
+// owned any of them.
 func ReleaseSubtrees(fields []metav1.ManagedFieldsEntry, paths ...[]string) (out []metav1.ManagedFieldsEntry, changed bool) {
 	subtrees := fieldpath.NewSet()
 	for _, path := range paths {

@@ -13,14 +13,16 @@ import (
 )
 
 // This file determines which deployment tool, such as Helm, Flux or Argo CD, manages an object. Such a tool may
-// overwrite Rollcall's changes from its own source.
+// overwrite Rollcall's changes from its own source, such as Git or a Helm release. An entry of a Secret is one of its
+// data keys. Items of metadata.managedFields are always called managedFields entries.
 
-// The field managers of the GitOpsTool tools that apply plain manifests.
+// The field manager names with which Flux and Argo CD apply plain manifests.
 const (
 	Flux   = "kustomize-controller"
 	ArgoCD = "argocd-controller"
 )
 
+// fluxHelm is the field manager name with which Flux installs Helm charts.
 const fluxHelm = "helm-controller"
 
 var toolsByManager = map[string]string{Flux: "Flux", fluxHelm: "Flux", ArgoCD: "Argo CD", "helm": "Helm"}
@@ -48,7 +50,7 @@ func ManagingTool(object metav1.Object) string {
 	return ""
 }
 
-// SecretDeployer names the tool that writes a Secret from an origin such as Git, a Helm release or a secret store.
+// SecretDeployer names the tool that writes a Secret from a source such as Git, a Helm release or a secret store.
 // It is empty if there is none. kubectl does not count, because it keeps no copy that it could apply again.
 func SecretDeployer(secret *corev1.Secret) string {
 	tool := ManagingTool(secret)
@@ -91,14 +93,15 @@ func isDeploymentTool(e metav1.ManagedFieldsEntry) bool {
 	return toolsByManager[e.Manager] != "" || reapplies && ownsData
 }
 
-// lastAppliedHasEntry reports whether the manifest of the last client-side apply has an entry.
+// lastAppliedHasEntry reports whether the manifest of the last client-side apply has the given data key.
 func lastAppliedHasEntry(secret *corev1.Secret, entry string) bool {
 	var manifest corev1.Secret
 	err := json.Unmarshal([]byte(secret.Annotations[corev1.LastAppliedConfigAnnotation]), &manifest)
 	return err == nil && (len(manifest.Data[entry]) > 0 || manifest.StringData[entry] != "")
 }
 
-// GitOpsTool returns "Flux" or "Argo CD" if that tool applies an object, also through a chart; otherwise it is empty.
+// GitOpsTool returns "Flux" or "Argo CD" if that tool deploys the object, from a plain manifest or a Helm chart.
+// Otherwise it returns "".
 func GitOpsTool(object metav1.Object) string {
 	var tools []string
 	for _, m := range trackingKeys {
@@ -132,8 +135,9 @@ func GitOpsAppliedAt(object metav1.Object) (at time.Time) {
 	return at
 }
 
-// ShareWithGitOps makes Flux or Argo CD a co-owner of the fields that Rollcall owns below a path. A server-side
-// apply removes only fields that its manager owns, so a Git commit could not remove those fields otherwise.
+// ShareWithGitOps makes Flux or Argo CD a co-owner of the fields that Rollcall owns below a path. A server-side apply
+// removes only fields that its own manager owns. Without the shared ownership, a user could not remove those fields
+// with a Git commit.
 func ShareWithGitOps(fields []metav1.ManagedFieldsEntry, path ...string) []metav1.ManagedFieldsEntry {
 	toolIndex := slices.IndexFunc(fields, func(e metav1.ManagedFieldsEntry) bool {
 		return isGitOps(e) && e.Operation == metav1.ManagedFieldsOperationApply

@@ -1,8 +1,8 @@
 // Package keys reads a validator's key material and keeps it out of logs and errors.
 //
-// A Secret prints as "[redacted]" through fmt (every verb), slog, encoding/json and text
-// marshaling, also as a field of another type. An error never quotes the input that failed to
-// parse. A private consensus key is validated and discarded; only the public key is kept.
+// A value of this package's type Secret (not a Kubernetes Secret) prints as "[redacted]" through fmt (every verb),
+// slog, encoding/json and text marshaling, also as a field of another type. An error never quotes the input that failed
+// to parse. A private consensus key is validated and discarded; only the public key is kept.
 //
 // The package does not wipe memory or protect it from a debugger. A Secret in an unexported field of a struct is not
 // hidden from fmt, because fmt cannot call the methods of such a field.

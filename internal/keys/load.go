@@ -22,16 +22,18 @@ import (
 // never quote a key.
 
 const (
+	// typePublic and typePrivate are the type names of an ed25519 key pair in CometBFT's key file.
 	typePublic  = "tendermint/PubKeyEd25519"
 	typePrivate = "tendermint/PrivKeyEd25519"
 
+	// addressLen is the length of a consensus address in bytes.
 	addressLen = 20
 
 	// maxEntrySize is the size limit of an entry. A key file has about 350 bytes.
 	maxEntrySize = 64 << 10
 )
 
-// Entries names the entries of a validator's Secret.
+// Entries names the entries (the data keys) of a validator's Kubernetes Secret.
 type Entries struct {
 	// Consensus names the entry with CometBFT's key file (priv_validator_key.json).
 	Consensus string
@@ -51,8 +53,8 @@ func (entries Entries) String() string {
 	return entries.Consensus + " and " + entries.Operator
 }
 
-// Load reads a validator's keys from a Secret's data. source names the Secret in errors.
-// All problems are reported together, as one fault.Config error.
+// Load reads a validator's keys from a Secret's data. source names the Secret in errors, and ordinal is the validator's
+// number in its network. All problems are reported together, as one fault.Config error.
 func Load(secretData map[string][]byte, source string, ordinal int, entries Entries) (Validator, error) {
 	v := Validator{Ordinal: ordinal, Source: source}
 	var problems []string
@@ -72,7 +74,8 @@ func Load(secretData map[string][]byte, source string, ordinal int, entries Entr
 	} else {
 		read(entries.Consensus, func(content []byte) (err error) {
 			v.Consensus, err = ParseConsensus(content)
-			// The public entry is compared only if it parses as a key, because it may serve another purpose.
+			// If the Secret also has the entry with the public key, the two keys must match. Content that does not
+			// parse as a key is ignored, because a user may keep something else under that name.
 			key, publicErr := ParsePublic(publicContent)
 			hasPublicKey := hasPublic && publicErr == nil
 			if err == nil && hasPublicKey && !v.Consensus.Equal(key) {

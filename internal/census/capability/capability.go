@@ -23,9 +23,9 @@ type Support string
 
 // The values of Support.
 const (
-	Supported   Support = "yes" // possibly only with the flag or the setting in Prediction.Advice
-	Unsupported Support = "no"
-	Unknown     Support = "unknown"
+	Supported   Support = "yes"     // it works, but may need the flag or the setting that Prediction.Advice names
+	Unsupported Support = "no"      // Rollcall would refuse it
+	Unknown     Support = "unknown" // a check could not be completed
 )
 
 // Prediction states whether one operation will work on one node. Reason is empty if the operation works without any
@@ -41,8 +41,8 @@ func PredictRoll(ctx context.Context, checker restartcheck.Checker, ordinal int)
 	if err := checker.NodeStates.Layout.RequireRestartable(ordinal); err != nil {
 		return predictionOf(Unsupported, err)
 	}
-	unit := checker.NodeStates.ByOrdinal[ordinal]
-	return predictRestart(ctx, checker, restartcheck.Restart{Ordinal: ordinal, Revision: unit.TemplateRevision, RollbackRevision: unit.PodRevision})
+	nodeState := checker.NodeStates.ByOrdinal[ordinal]
+	return predictRestart(ctx, checker, restartcheck.Restart{Ordinal: ordinal, Revision: nodeState.TemplateRevision, RollbackRevision: nodeState.PodRevision})
 }
 
 // PredictUpgrade predicts whether a node can be given a new image.
@@ -66,6 +66,7 @@ func PredictResync(ctx context.Context, checker restartcheck.Checker, ordinal in
 	case err != nil:
 		return predictionOf(Unknown, err), false
 	default:
+		// plan.Home, the node's home directory, is set only if a Job is needed.
 		return predictionOf(Supported, plan.VolumeWarning), plan.Home != ""
 	}
 }
@@ -80,6 +81,7 @@ func predictWorkloadEdit(ctx context.Context, checker restartcheck.Checker, ordi
 }
 
 func predictRestart(ctx context.Context, checker restartcheck.Checker, request restartcheck.Restart) Prediction {
+	// Whether the pod can be scheduled is a temporary state.
 	request.SkippedChecks = []restartcheck.CheckName{restartcheck.SchedulingCheck}
 	switch err := checker.RequireRestartable(ctx, request); {
 	case err == nil:

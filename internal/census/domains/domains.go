@@ -54,7 +54,8 @@ type Domain struct {
 	IfLost LossOutcome `json:"ifLost,omitempty"`
 }
 
-// Distribution is the distribution of the voting power over the domains of one kind.
+// Distribution shows how the voting power is spread over the domains of one kind. Total is the power of the whole
+// consensus set, and Live is the part of Total that signs.
 type Distribution struct {
 	Kind  v1alpha1.DomainKind `json:"kind"`
 	Total int64               `json:"total"`
@@ -64,7 +65,7 @@ type Distribution struct {
 	// Domains are sorted by live power, the largest first. Omitted counts the domains that LimitedTo has left out.
 	Domains []Domain `json:"domains"`
 	Omitted int      `json:"omitted,omitempty"`
-	// Unlocated are the network's validators whose domain is unknown.
+	// Unlocated collects the network's validators whose domain is unknown, as if they formed one domain without a name.
 	Unlocated Domain `json:"unlocated,omitzero"`
 	External  int64  `json:"external,omitempty"` // the voting power of validators outside this network
 }
@@ -111,8 +112,8 @@ func (pl Placement) DistributionBy(kind v1alpha1.DomainKind) Distribution {
 	return result
 }
 
-// outcomeOfLosing returns the outcome of losing a domain with the given live power. Any validator with an unknown location
-// may be in that domain.
+// outcomeOfLosing returns the outcome of losing a domain with the given live power. The validators with an unknown
+// location could be in that domain too. MayStop reports whether a quorum remains without the given power.
 func (dist Distribution) outcomeOfLosing(live int64) LossOutcome {
 	switch power := (quorum.Power{Total: dist.Total, Live: dist.Live}); {
 	case !power.MayStop(live):
@@ -142,7 +143,8 @@ func (dist Distribution) LimitedTo(maxDomains int) Distribution {
 	return dist
 }
 
-// KindName names a kind of domain in a sentence, where "node" alone would be a chain node.
+// KindName returns the name of a kind of domain for use in messages. It writes "Kubernetes node", because "node" alone
+// would be read as a chain node.
 func KindName(kind v1alpha1.DomainKind) string {
 	if kind == v1alpha1.DomainNode {
 		return "Kubernetes node"

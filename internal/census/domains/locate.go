@@ -74,29 +74,29 @@ const zoneCacheTTL = 10 * time.Minute
 type NodeReader struct {
 	cacheCreated time.Time
 	cachedZones  Zones           // with an empty zone for a Node that has none
-	denied       map[string]bool // by cluster
+	denied       map[string]bool // the clusters that have answered Forbidden
 }
 
-// Zones returns the zones of the pods' Kubernetes nodes. A Node that cannot be read is left out,
-// because the permission is optional.
+// Zones returns the zones of the pods' Kubernetes nodes. A Node that cannot be read is left out without an error,
+// because the permission to read Nodes is optional.
 func (r *NodeReader) Zones(ctx context.Context, clients *kube.Clients, pods map[int]*corev1.Pod) Zones {
 	if time.Since(r.cacheCreated) > zoneCacheTTL {
 		*r = NodeReader{cacheCreated: time.Now(), cachedZones: Zones{}, denied: map[string]bool{}}
 	}
-	zones, failed := ZonesOf(pods), map[string]bool{}
+	zones, failedInThisCall := ZonesOf(pods), map[string]bool{}
 	for _, pod := range pods {
 		name, cluster := kubernetesNodeOf(pod), kube.ClusterOf(pod)
 		if name == "" || zones[name] != "" {
 			continue
 		}
-		if _, known := r.cachedZones[name]; !known && !r.denied[cluster] && !failed[cluster] {
+		if _, known := r.cachedZones[name]; !known && !r.denied[cluster] && !failedInThisCall[cluster] {
 			switch node, err := clients.ForPod(pod).Kube.CoreV1().Nodes().Get(ctx, pod.Spec.NodeName, metav1.GetOptions{}); {
 			case err == nil:
 				r.cachedZones[name] = node.Labels[corev1.LabelTopologyZone]
 			case apierrors.IsNotFound(err):
 				r.cachedZones[name] = ""
 			default: // further requests to this cluster would fail too
-				r.denied[cluster], failed[cluster] = apierrors.IsForbidden(err), true
+				r.denied[cluster], failedInThisCall[cluster] = apierrors.IsForbidden(err), true
 			}
 		}
 		if zone := r.cachedZones[name]; zone != "" {

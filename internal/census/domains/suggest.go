@@ -28,9 +28,10 @@ type Move struct {
 // least power out of the overloaded domains, and prefers domains that are already in use. Every validator must have a
 // location. If a validator has too much power for any domain, it is named in tooStrong, and no moves are returned.
 func (pl Placement) Rebalance(kind v1alpha1.DomainKind) (moves []Move, tooStrong []string) {
+	// Margin is the most power that can fail without halting the chain.
 	maxDomainPower := quorum.Power{Total: pl.Power.Total, Live: pl.Power.Total}.Margin()
-	// The sort is stable. Of two validators with equal power, the later validator therefore moves, whose volume is
-	// newer.
+	// Validators keep their domains in order of descending power, while there is room. The sort is stable, so of two
+	// validators with equal power, the later one in the list moves. That validator has the newer volume.
 	validators := slices.Clone(pl.Validators)
 	slices.SortStableFunc(validators, func(a, b Validator) int { return cmp.Compare(b.Power, a.Power) })
 	powerByDomain := map[string]int64{}
@@ -67,7 +68,8 @@ func (pl Placement) Rebalance(kind v1alpha1.DomainKind) (moves []Move, tooStrong
 	return moves, nil
 }
 
-// AssignClustersAdvice is the advice for a network that must survive the loss of a cluster, but assigns none.
+// AssignClustersAdvice is the advice for a network that must survive the loss of a cluster, but does not assign its
+// validators to clusters.
 const AssignClustersAdvice = "assign the validators to member clusters with spec.clusters.default and spec.workload.nodes"
 
 // SuggestMoves describes a placement with which the chain survives the loss of any domain of a kind. It
@@ -84,7 +86,8 @@ func (pl Placement) SuggestMoves(kind v1alpha1.DomainKind) string {
 	moves, tooStrong := located.Rebalance(kind)
 	switch {
 	case len(tooStrong) > 0:
-		return "no placement helps while a third of the voting power or more is held by " + fault.JoinAlternatives(tooStrong) + " alone; add validators, or distribute the stake more evenly"
+		return "no placement helps while a third of the voting power or more is held by " + fault.JoinAlternatives(tooStrong) +
+			" alone; add validators, or distribute the stake more evenly"
 	case len(moves) == 0:
 		return "the placement is sound; restore the validators that are not signing"
 	}

@@ -35,7 +35,8 @@ const (
 type Copy struct {
 	Ordinal int
 	// Cluster is the cluster of the Secret; empty in a single-cluster network.
-	Cluster       string
+	Cluster string
+	// Secret is the name of the Secret, and Entry is the data key under which it stores the private key.
 	Secret, Entry string
 }
 
@@ -47,7 +48,8 @@ type Result struct {
 	// PermissionErrors has an error for each Secret that a workload references, but that the network's Role does not allow
 	// reading.
 	PermissionErrors []error
-	// SecretsWithoutKey has, by ordinal, each validator's own Secret that was read and lacks the private key.
+	// SecretsWithoutKey maps a validator's ordinal to its own Secret, if that Secret was read and does not hold the
+	// private key.
 	SecretsWithoutKey map[int]*corev1.Secret
 }
 
@@ -80,21 +82,25 @@ func (p Locations) Add(cluster string, ordinal int, address string) {
 func ForbiddenLocations(vnet *v1alpha1.ValidatorNetwork) Locations {
 	layout, locations := roster.LayoutOf(vnet), Locations{}
 	for _, entry := range vnet.Status.Roster {
+		// pending is the validator's unfinished change, if any, such as a move of its key.
 		ordinal, pending, state := int(entry.Ordinal), entry.Transition, chain.Status(entry.State)
+		// Skip a key that cannot be in the consensus set, because a copy of it does no harm.
 		if entry.Address == "" || !state.IsEligible() && state != chain.Moved {
 			continue
 		}
 		keyIsMovingBack := pending != nil && pending.ToKey == entry.Address && !pending.RemoteSigner
+		// A validator whose public key is stated in the spec has no key Secret.
 		if entry.RemoteSigner && !keyIsMovingBack && layout.PublicKey(ordinal) == nil {
 			locations.Add(layout.Cluster(ordinal), ordinal, entry.Address)
 		}
-		// A key that has moved to another network may legitimately be in one of these clusters.
+		// The rest concerns the network's other clusters. It skips a key that has moved to another network, because
+		// that network could run in one of those clusters.
 		if !layout.IsMultiCluster() || vnet.Spec.Clusters == nil || state == chain.Moved {
 			continue
 		}
 		for _, cluster := range vnet.Spec.Clusters.Names {
+			// Leave out the cluster to which the validator is moving, because the move operation checks that cluster itself.
 			if cluster != layout.Cluster(ordinal) && (pending == nil || cluster != pending.ToCluster) {
-				// The move operation checks its destination itself.
 				locations.Add(cluster, ordinal, entry.Address)
 			}
 		}
@@ -106,8 +112,9 @@ func ForbiddenLocations(vnet *v1alpha1.ValidatorNetwork) Locations {
 // also reads the Secrets that a StatefulSet with the validator's name references.
 type Search struct {
 	Clients *kube.Clients
-	Order   roster.Layout
-	// SkipWithoutStatefulSet skips a validator in the other clusters that have no StatefulSet for it. This saves most
+	Order   roster.Layout // the names, Secrets and clusters of the network's validators
+	// SkipWithoutStatefulSet limits the search in the clusters that do not run a validator. Such a cluster is then
+	// searched for the validator's key only if it has a StatefulSet with the validator's name. This saves most
 	// requests.
 	SkipWithoutStatefulSet bool
 }
@@ -155,8 +162,8 @@ func (s Search) findInCluster(ctx context.Context, cluster string, addresses map
 	return found
 }
 
-// secretsToRead returns the names of the Secrets to read, and whether each is a key Secret of the network. After an
-// error, the result may be incomplete.
+// secretsToRead returns a map whose keys are the names of all Secrets to read. The value is true for a validator's key
+// Secret, and false for a Secret that a StatefulSet merely references. After an error, the result may be incomplete.
 func (s Search) secretsToRead(ctx context.Context, cluster string, ordinals []int) (isKeySecret map[string]bool, err error) {
 	runsInOtherCluster := func(ordinal int) bool { return s.Order.Cluster(ordinal) != cluster }
 	var referenced map[string][]string

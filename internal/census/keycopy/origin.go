@@ -20,15 +20,16 @@ import (
 // cannot show the removal, because the tool had nothing to change, or was uninstalled.
 const RemovedAnnotation = "rollcall.dev/key-removed-at-origin"
 
-// CheckKeyRemovedAtOrigin returns a fault.Refused if a validator's private key was removed from its Secret, but not by
-// the tool that deploys that Secret.
+// CheckKeyRemovedAtOrigin returns a fault.Refused error if a validator's private key was removed from its Secret, but
+// not by the tool that deploys that Secret.
 func CheckKeyRemovedAtOrigin(vnet *v1alpha1.ValidatorNetwork, ordinal int, secret *corev1.Secret) error {
 	layout, tool := roster.LayoutOf(vnet), fieldmanager.SecretDeployer(secret)
 	privateEntry, publicEntry := layout.ConsensusKeyEntry(ordinal), layout.ExpandPlaceholders(vnet.Spec.Keys.PublicEntry, ordinal)
-	// A removed entry has no field manager. The public key entry that replaces it therefore shows who made the
-	// change.
+	// managedFields do not record who has removed a data key. The private key is replaced by the public key, however,
+	// so check that the tool's origin has the public key and lacks the private key.
 	removedAtOrigin := fieldmanager.SourceHasEntry(secret, publicEntry) && !fieldmanager.SourceHasEntry(secret, privateEntry)
 	if _, holdsOtherKey := secret.Data[privateEntry]; holdsOtherKey {
+		// The private key was overwritten with a different key. The tool must have written that value.
 		removedAtOrigin = fieldmanager.DeployerWroteEntry(secret, privateEntry)
 	}
 	if tool == "" || removedAtOrigin || secret.Annotations[RemovedAnnotation] == layout.Name(ordinal) {

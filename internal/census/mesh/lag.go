@@ -21,13 +21,15 @@ const (
 	lagTime   = 10 * time.Second
 )
 
-// isLagging reports whether a node is far behind a node to which it is connected.
+// isLagging reports whether a node is far behind one of its neighbors, the nodes to which it is connected. This is a
+// safety check: a restart must not rely on such a node to connect the remaining validators. Only a test can disable it.
 func (m Mesh) isLagging(ordinal int, neighbors []int) bool {
 	head := m[ordinal].Head
-	return head != chain.LatestBlock{} && !m[ordinal].willSync &&
-		!control.Disabled("lagging-relay") && slices.ContainsFunc(neighbors, func(o int) bool {
-		return m[o].Head.Height > head.Height+lagBlocks && m[o].Head.Time.Sub(head.Time) > lagTime
-	})
+	hasReportedHead := head != chain.LatestBlock{}
+	isFarAhead := func(neighbor int) bool {
+		return m[neighbor].Head.Height > head.Height+lagBlocks && m[neighbor].Head.Time.Sub(head.Time) > lagTime
+	}
+	return hasReportedHead && !m[ordinal].willSync && !control.Disabled("lagging-relay") && slices.ContainsFunc(neighbors, isFarAhead)
 }
 
 // AssumingAllSynced returns the mesh as it will be when the syncing nodes have caught up.

@@ -24,7 +24,7 @@ type Node struct {
 // that did not respond.
 type Mesh map[int]Node
 
-// Group is a set of validators whose nodes reach each other.
+// Group is a set of nodes that reach each other, directly or through other nodes.
 type Group struct {
 	Ordinals []int // ascending
 	// HasOutsidePeer is true if the group has a peer that is not in the mesh.
@@ -43,8 +43,9 @@ const (
 	OutsideConnected Assumption = true
 )
 
-// ConnectedGroups returns the connected components of the mesh, as if the given nodes were stopped. The groups are
-// sorted by their lowest ordinals. A node that lags far behind its peers relays no votes, and is in no group.
+// ConnectedGroups returns the connected components of the mesh, as if the nodes whose ordinals are in stopped were not
+// running. The groups are sorted by their lowest ordinals. A node that lags far behind its peers relays no votes, and
+// is in no group.
 func (m Mesh) ConnectedGroups(assume Assumption, stopped ...int) (groups []Group) {
 	ordinals, ordinalByID := slices.Sorted(maps.Keys(m)), m.ordinalsByNodeID()
 	nodesByOutsidePeer := map[string][]int{} // for each outside node's ID, the nodes that list it as a peer
@@ -118,8 +119,8 @@ func (m Mesh) neighbors(ordinal int, ordinalByID map[string]int) (neighbors []in
 	return neighbors
 }
 
-// outsidePeerIDs returns the IDs of a node's peers outside the mesh. Peers that are assumed to be connected to each other
-// share the empty ID.
+// outsidePeerIDs returns the IDs of a node's peers outside the mesh. Outside peers that are unidentified, or assumed to
+// reach each other, are treated as a single peer with the ID "".
 func (m Mesh) outsidePeerIDs(ordinal int, ordinalByID map[string]int, assume Assumption) (ids []string) {
 	for _, p := range m[ordinal].Peers {
 		if _, inMesh := ordinalByID[p.ID]; !inMesh {

@@ -23,7 +23,8 @@ import (
 // template, and the ConfigMaps, Secrets and other objects that a pod references. A chain node is identified by its
 // ordinal, its number in the network.
 
-// objectTTL is how long a referenced object is cached. The nodes of one operation share most of their objects.
+// objectTTL is how long a referenced object is cached. A short time is enough, because an operation checks its nodes
+// one after another, and their pods mostly reference the same objects.
 const objectTTL = 2 * time.Second
 
 // maxCached limits the size of each cache, for long-running processes and networks with many StatefulSets.
@@ -32,10 +33,10 @@ const maxCached = 64
 // Cache holds what the checks of one process have read and learned. The zero value is ready to use.
 type Cache struct {
 	mutex     sync.Mutex
-	revisions map[string]*corev1.Pod // a revision never changes
-	objects   map[string]objectInfo
-	// storage has entries of the ValidatorNetwork's status.storage, which records whether chain data has survived
-	// restarts. They are kept here if the installed CRD is too old to store them.
+	revisions map[string]*corev1.Pod // by cluster and revision name; never expires, because a revision does not change
+	objects   map[string]objectInfo  // by cluster, kind and name; expires after objectTTL
+	// storage records whether earlier restarts have kept the chain data. These records belong in the ValidatorNetwork's
+	// status.storage, and are kept here in case the installed CRD is too old to have that field.
 	storage map[string]v1alpha1.StorageStatus
 }
 
@@ -45,10 +46,12 @@ type objectInfo struct {
 	readAt             time.Time
 	missing, forbidden bool
 	keys               []string
-	// generatedFor is the validator for which the command add-candidate has generated this Secret, if any.
+	// generatedFor is set if the command add-candidate, which prepares a new validator, has generated this Secret. It
+	// is the name of that validator.
 	generatedFor string
 }
 
+// load reads from one of the cache's maps while holding the mutex.
 func load[V any](c *Cache, from *map[string]V, key string) (V, bool) {
 	c.mutex.Lock()
 	defer c.mutex.Unlock()
@@ -56,6 +59,7 @@ func load[V any](c *Cache, from *map[string]V, key string) (V, bool) {
 	return value, found
 }
 
+// store writes to one of the cache's maps while holding the mutex. A full map is emptied first.
 func store[V any](c *Cache, into *map[string]V, key string, value V) {
 	c.mutex.Lock()
 	defer c.mutex.Unlock()

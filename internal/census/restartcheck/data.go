@@ -16,8 +16,8 @@ import (
 // this, so Rollcall also records in the ValidatorNetwork's status.storage whether the data has survived earlier
 // restarts with the same mounts.
 
-// AcceptDataLossAnnotation is set by a user on a ValidatorNetwork. It lists the nodes whose chain data a restart may
-// lose.
+// AcceptDataLossAnnotation is set by a user on a ValidatorNetwork. It lists the nodes that Rollcall is allowed to
+// restart even if that loses their chain data.
 const AcceptDataLossAnnotation = "rollcall.dev/accept-data-loss"
 
 // IsDataLossAccepted reports whether a user has accepted that a node loses its data.
@@ -36,7 +36,8 @@ func PersistDataAdvice(vnet *v1alpha1.ValidatorNetwork, name string) remedy.Advi
 		remedy.MountVolume.WithText("mount the volume at the node's home directory"), AcceptDataLossCommand(vnet, name))
 }
 
-// dataMove has the location of the data before a restart, and the location at which the new pod expects the data.
+// dataMove describes one restart: from is where the old pod keeps the data, and to is where the new pod expects it. The
+// two are usually the same, and nothing is copied.
 type dataMove struct{ from, to storage }
 
 // keepsDataBySpec reports whether the specs alone show that the new pod finds the data.
@@ -57,9 +58,9 @@ func (c Checker) dataMoveOf(ctx context.Context, ordinal int, fromRevision, toRe
 	return dataMove{storageOf(before, claims), storageOf(after, claims)}, nil
 }
 
-// storageStatusOf returns what earlier restarts have shown about the same pair of data locations. The entry's Layout
-// is a hash that identifies the pair. The result is empty if no evidence is needed, because the data is on a
-// persistent volume and no start script can delete it.
+// storageStatusOf returns what earlier restarts have shown about the same pair of data locations. The entry's Layout is
+// a hash that identifies the pair. The result is empty if no evidence is needed, because the data is on a persistent
+// volume, and both pods start with Rollcall's wrapper rollcall-node and not with a script that could delete the data.
 func (c Checker) storageStatusOf(move dataMove) v1alpha1.StorageStatus {
 	if move.keepsDataBySpec() && move.from.startedByRollcallNode && move.to.startedByRollcallNode {
 		return v1alpha1.StorageStatus{}
@@ -76,8 +77,9 @@ func (c Checker) storageStatusOf(move dataMove) v1alpha1.StorageStatus {
 }
 
 // StorageStatus returns the entry of status.storage that shows whether data has survived restarts between two
-// revisions. The entry's Layout is empty if the result of this node's restart would show nothing about other nodes.
-// isSettled is true if another successful restart need not be recorded.
+// revisions. The entry's Layout is empty if the specs alone prove that the data is kept, so that there is nothing to
+// record. isSettled is true if the data is already known to be kept, so that another successful restart need not be
+// recorded.
 func (c Checker) StorageStatus(
 	ctx context.Context, ordinal int, fromRevision, toRevision string,
 ) (record v1alpha1.StorageStatus, isSettled bool, err error) {
@@ -101,8 +103,9 @@ func (in *checkInput) checkDataSurvives(ctx context.Context) (Result, error) {
 	}
 	name, sameLocation := in.NodeStates.Layout.Name(in.Ordinal), dataMove{move.from, move.from}
 	// If the current location is known to lose data, judge the restart by that location, even if the new template has
-	// corrected the mount. A user may have copied another node's data to the corrected mount, and that node's
-	// successful restart shows nothing about this node.
+	// corrected the mount. The correction alone does not bring the data to the new mount. Another node may have passed
+	// the same restart only because a user had copied its data there first, so its success proves nothing for this
+	// node.
 	if !in.isKnownToSurvive(sameLocation) && (move.from.persistence == ephemeral || in.storageStatusOf(sameLocation).LostBy != "") {
 		move = sameLocation
 	}
@@ -136,6 +139,9 @@ func (in *checkInput) checkDataSurvives(ctx context.Context) (Result, error) {
 // isKnownToSurvive reports whether an earlier restart shows that this pod's data survives the move.
 func (in *checkInput) isKnownToSurvive(move dataMove) bool {
 	record := in.storageStatusOf(move)
+	// KeptSince is the creation time of a pod that found its predecessor's data, and LostBy names a node that lost its
+	// data. If both are set, the cause of the loss was fixed in between, and pods older than KeptSince are still at
+	// risk unless their specs show otherwise.
 	return record.KeptSince != nil &&
 		(record.LostBy == "" || move.keepsDataBySpec() || !in.nodeState.Pod.CreationTimestamp.Before(record.KeptSince))
 }

@@ -40,6 +40,8 @@ func (c Checker) RequireFirstPodHasKey(ctx context.Context, ordinal int) error {
 // pod template mounts the keys of other validators.
 func (in *checkInput) checkKeyMount(ctx context.Context) (Result, error) {
 	layout := in.NodeStates.Layout
+	// Skip the nodes that need no key Secret: auxiliary nodes (such as sentries), validators whose public key is stated
+	// in the spec, and validators that a user has removed for good.
 	if roster.IsAuxiliary(in.Ordinal) || layout.PublicKey(in.Ordinal) != nil || layout.IsRetired(in.Ordinal) {
 		return Result{}, nil
 	}
@@ -52,8 +54,8 @@ func (in *checkInput) checkKeyMount(ctx context.Context) (Result, error) {
 		return Result{}, err
 	}
 	mountWasRemoved, mountsOnlyOtherKeys := previous != nil && in.mountsKey(previous, in.Ordinal), in.mountsOtherKey(nextPod)
-	// A node that has run without the mount may get its key in another way. That is impossible with rollcall-node,
-	// which reads all keys from one directory.
+	// A node that has already run without the mount might get its key in another way. With rollcall-node, which reads
+	// all keys from one directory, that is assumed only if the current pod is ready.
 	mayHaveOtherSource := previous != nil && (workload.IsReady(in.nodeState.Pod) || !runsRollcallNode(nextPod))
 	if !mountWasRemoved && (!mountsOnlyOtherKeys || mayHaveOtherSource) {
 		return Result{}, nil
@@ -63,13 +65,13 @@ func (in *checkInput) checkKeyMount(ctx context.Context) (Result, error) {
 		return Result{}, err
 	}
 	if mountWasRemoved {
-		source, err := in.newKeySource(ctx, previous, nextPod, mountsOnlyOtherKeys)
+		keySource, err := in.newKeySource(ctx, previous, nextPod, mountsOnlyOtherKeys)
 		if err != nil {
 			return Result{}, err
 		}
-		if source != "" {
+		if keySource != "" {
 			return Result{
-				Verdict: Warning, Message: fmt.Sprintf("%s, so the key must come from %s", in.describeUnmounted(), source),
+				Verdict: Warning, Message: fmt.Sprintf("%s, so the key must come from %s", in.describeUnmounted(), keySource),
 				Advice: remedy.Text("check that before the restart"),
 			}, nil
 		}
@@ -94,8 +96,8 @@ func (in *checkInput) mountsOtherKey(pod *corev1.Pod) bool {
 	return false
 }
 
-// previousPod returns the pod template that the node runs or last worked with; nil if there is none, or if its
-// revision was deleted.
+// previousPod returns a pod built from the revision that the node runs now or, if it has no pod, from the last revision
+// that worked for it. The result is nil if there is no such revision, or if it was deleted.
 func (in *checkInput) previousPod(ctx context.Context) (*corev1.Pod, error) {
 	revision := cmp.Or(in.nodeState.PodRevision, in.Network.Status.ProvenRevisions[in.NodeStates.Layout.Name(in.Ordinal)])
 	if revision == "" {
@@ -108,8 +110,8 @@ func (in *checkInput) previousPod(ctx context.Context) (*corev1.Pod, error) {
 	return pod, err
 }
 
-// neededSecret returns the validator's Secret. It also reports whether the Secret holds a key that the pod needs and
-// does not mount.
+// neededSecret is called for a pod that does not mount the validator's private key. It returns what is known about the
+// validator's Secret, and whether the pod needs a key from that Secret that it does not mount.
 func (in *checkInput) neededSecret(ctx context.Context, pod *corev1.Pod) (secret objectInfo, needed bool, _ error) {
 	layout := in.NodeStates.Layout
 	name := layout.SecretName(in.Ordinal)
@@ -118,7 +120,7 @@ func (in *checkInput) neededSecret(ctx context.Context, pod *corev1.Pod) (secret
 		return secret, false, err
 	}
 	hasPrivateKey := slices.Contains(secret.keys, layout.ConsensusKeyEntry(in.Ordinal))
-	if secret.forbidden {
+	if secret.forbidden { // the Secret cannot be read, so assume a private key unless the status records a remote signer
 		hasPrivateKey = !slices.ContainsFunc(in.Network.Status.Roster, func(entry v1alpha1.RosterEntry) bool {
 			return int(entry.Ordinal) == in.Ordinal && entry.RemoteSigner
 		})
@@ -158,7 +160,7 @@ func (in *checkInput) adviseMount(ctx context.Context, nextPod *corev1.Pod, secr
 		advice = remedy.New("%s (for a generated manifest, generate it again with --accounts %d, and apply it)", advice, accounts)
 	}
 	needsRoll := !in.usesCurrentTemplate() || in.nodeState.PodRevision == in.nodeState.TemplateRevision || !in.nodeState.ExpectsPod
-	if inSharedStatefulSet && needsRoll { // a new pod gets the revision of the running pods
+	if inSharedStatefulSet && needsRoll { // editing the template is not enough: a new pod gets the revision of the running pods
 		advice = remedy.New("%s, and deploy that with %s", advice, remedy.Roll())
 	}
 	switch {

@@ -25,8 +25,9 @@ var (
 	keyLocationPattern = regexp.MustCompile(`(?i)key|secret|priv.?val`)
 )
 
-// newKeySource describes a change of the pod that may supply the key in place of the removed mount; empty if there is
-// none. othersMountSecrets is true if the other validators still get their keys from their Secrets.
+// newKeySource compares the previous pod with the next pod, and names a change that might supply the key in place of
+// the removed mount, such as "volume keys". It is empty if there is no such change. othersMountSecrets is true if the
+// other validators still get their keys from their Secrets.
 func (in *checkInput) newKeySource(ctx context.Context, previous, next *corev1.Pod, othersMountSecrets bool) (string, error) {
 	if secret, err := in.newKeySecret(ctx, previous, next); secret != "" || err != nil {
 		return secret, err
@@ -40,7 +41,7 @@ func (in *checkInput) newKeySource(ctx context.Context, previous, next *corev1.P
 		}
 	}
 	switch {
-	case othersMountSecrets: // the template's injector settings and commands are no evidence for one validator
+	case othersMountSecrets: // injector settings and commands apply to all validators, so they do not explain one missing mount
 	case injectorSettings(next).Difference(injectorSettings(previous)).Len() > 0:
 		return "an injector", nil
 	case !keySettings(next).Equal(keySettings(previous)):
@@ -53,7 +54,7 @@ func (in *checkInput) newKeySource(ctx context.Context, previous, next *corev1.P
 func (in *checkInput) newKeySecret(ctx context.Context, previous, next *corev1.Pod) (string, error) {
 	layout := in.NodeStates.Layout
 	knownSecrets := sets.New(workload.SecretsOf(previous.Spec)...)
-	// Fails only if fewer validators are listed.
+	// The error only means that the spec lists fewer validators than requested. All listed validators are still returned.
 	validators, _ := layout.ValidatorsForCount(max(int(in.Network.Spec.Safety.MaxValidators), len(in.NodeStates.ByOrdinal)))
 	for _, ordinal := range validators {
 		knownSecrets.Insert(layout.SecretName(ordinal))
@@ -74,11 +75,13 @@ func (in *checkInput) newKeySecret(ctx context.Context, previous, next *corev1.P
 	return "", nil
 }
 
+// injectorSettings returns the names of the pod's labels and annotations that match injectorPattern.
 func injectorSettings(pod *corev1.Pod) sets.Set[string] {
 	names := sets.KeySet(pod.Annotations).Union(sets.KeySet(pod.Labels))
 	return matching(injectorPattern, names.UnsortedList())
 }
 
+// keySettings returns the words in the pod's commands and environment variables that match keyLocationPattern.
 func keySettings(pod *corev1.Pod) sets.Set[string] {
 	var words []string
 	for _, c := range slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers) {

@@ -41,15 +41,16 @@ func (in *checkInput) checkPodAdmission(ctx context.Context) (Result, error) {
 	return Result{}, nil
 }
 
-// classifyDryRunError decides whether the workload's controller would get the same error as the dry run.
+// classifyDryRunError decides whether the workload's controller would get the same error as the dry run. If so, it
+// refuses the restart.
 func (in *checkInput) classifyDryRunError(ctx context.Context, dryRunErr error) Result {
-	// Without the pod's name, equal causes can be merged.
+	// Remove the pod's name from the message, so that Checker.Report can merge the results of nodes with the same cause.
 	text := strings.TrimPrefix(dryRunErr.Error(), `pods "`+in.nodeState.Pod.Name+`" is forbidden: `)
 	advice := remedy.New("%s, then %s", workload.CreateFailureAdvice(text), remedy.RunCommandAgain)
 	switch quota := exceededQuotaPattern.FindStringSubmatch(text); {
 	case quota != nil:
 		clients := in.Clients.ForCluster(in.nodeState.Cluster)
-		// The cached pod has only a part of the spec.
+		// Read the pod again, because in.nodeState.Pod is a trimmed copy that lacks parts of the spec.
 		oldPod, err := clients.Kube.CoreV1().Pods(clients.Namespace).Get(ctx, in.nodeState.Pod.Name, metav1.GetOptions{})
 		if err != nil {
 			return notChecked(err)

@@ -18,8 +18,8 @@ import (
 // This file examines a chain node's probes before a restart. A probe that fails too early makes the kubelet kill a
 // node that is still starting.
 
-// migrationTime is how long a node should be allowed to start. It runs the migrations of an upgrade
-// before it opens its ports.
+// migrationTime is how much time the probes should give a chain node to start. The time is long because, after an
+// upgrade, the node migrates its store before it opens its ports.
 const migrationTime = 30 * time.Minute
 
 // checkLivenessProbe warns if the kubelet would kill the node before it can finish the store migrations of an
@@ -42,8 +42,8 @@ func (in *checkInput) checkLivenessProbe(ctx context.Context) (Result, error) {
 		Advice: remedy.New("set a startupProbe with periodSeconds: 10 and failureThreshold: 360, then run: %s", remedy.Roll())}, nil
 }
 
-// timeUntilProbeFails returns the longest time after a container's start until the kubelet gives up on a probe that
-// never passes. Unset fields get the Kubernetes defaults: a period of 10 seconds, and 3 failures.
+// timeUntilProbeFails returns how long, at most, the kubelet lets a container run whose probe never passes. Unset
+// fields get the Kubernetes defaults: a period of 10 seconds, and 3 failures.
 func timeUntilProbeFails(probe *corev1.Probe) time.Duration {
 	period := int64(max(cmp.Or(probe.PeriodSeconds, 10), probe.TimeoutSeconds))
 	return time.Duration(min(int64(probe.InitialDelaySeconds)+period*int64(cmp.Or(probe.FailureThreshold, 3)), math.MaxInt32)) * time.Second

@@ -12,10 +12,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// This file checks, before a chain node's pod is deleted, that the ConfigMaps, Secrets and other objects exist that
-// the replacement pod references. It checks the same for the revision that a rollback would restore.
+// This file checks, before a chain node's pod is deleted, that the replacement pod references no missing ConfigMap,
+// Secret or other object. It checks the same for the revision that a rollback would restore.
 
-// checkReferences checks that all objects exist that the new pod needs in order to start.
+// checkReferences checks that no object is missing that the new pod needs in order to start.
 func (in *checkInput) checkReferences(ctx context.Context) (Result, error) {
 	missing, unreadable, err := in.findMissingReference(ctx, in.Revision)
 	switch {
@@ -23,7 +23,9 @@ func (in *checkInput) checkReferences(ctx context.Context) (Result, error) {
 		return Result{}, err
 	case missing != "" && in.Revision != "" && in.Revision != in.nodeState.TemplateRevision:
 		advice := remedy.New("restore it, or deploy the pending pod template first: %s", remedy.Roll())
-		if in.EditsWorkload { // for an upgrade: Rollcall refuses a rolling restart shortly before the upgrade height
+		// The operation may be an upgrade. Shortly before the upgrade height, Rollcall refuses the rolling restart
+		// that is advised above, so offer an alternative.
+		if in.EditsWorkload {
 			advice = remedy.New("%s; if the height is too near for that, put the new image into the pod template, and %s",
 				advice, remedy.RunCommandAgain)
 		}

@@ -18,8 +18,8 @@ import (
 
 // checkPodReplacement checks that the workload starts exactly one new pod, after the old pod has stopped.
 func (in *checkInput) checkPodReplacement(context.Context) (Result, error) {
-	if obstacle := in.nodeState.RestartBlocker; obstacle != nil {
-		return Result{Verdict: Refused, Message: obstacle.Err.Error(), Advice: obstacle.Advice}, nil //nolint:nilerr // an obstacle is the answer of the check
+	if blocker := in.nodeState.RestartBlocker; blocker != nil {
+		return Result{Verdict: Refused, Message: blocker.Err.Error(), Advice: blocker.Advice}, nil //nolint:nilerr // it is the result, not a failure to check
 	}
 	return Result{}, nil
 }

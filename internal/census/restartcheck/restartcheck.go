@@ -25,21 +25,21 @@ import (
 // CheckName identifies a check. The doctor command prints it.
 type CheckName string
 
-// The checks.
+// The names of the checks.
 const (
-	DataCheck              CheckName = "data directory"
-	OwnerCheck             CheckName = "workload owner"
-	ReplacementCheck       CheckName = "pod replacement"
-	UnguardedRestartsCheck CheckName = "unguarded restarts"
-	ReferencesCheck        CheckName = "references"
-	KeyMountCheck          CheckName = "key mount"
-	SchedulingCheck        CheckName = "scheduling"
-	AdmissionCheck         CheckName = "pod creation"
-	RollbackCheck          CheckName = "rollback"
-	LivenessCheck          CheckName = "liveness probe"
-	VolumeOwnerCheck       CheckName = "volume ownership"
-	PullPolicyCheck        CheckName = "pull policy"
-	DigestsCheck           CheckName = "image digests"
+	DataCheck              CheckName = "data directory"     // whether the chain data outlives the pod
+	OwnerCheck             CheckName = "workload owner"     // whether a Kubernetes operator controls the workload
+	ReplacementCheck       CheckName = "pod replacement"    // whether the old pod stops before the new pod starts
+	UnguardedRestartsCheck CheckName = "unguarded restarts" // whether Kubernetes restarts the pod without Rollcall's quorum check
+	ReferencesCheck        CheckName = "references"         // whether the ConfigMaps, Secrets and claims of the new pod exist
+	KeyMountCheck          CheckName = "key mount"          // whether the new pod gets the consensus key
+	SchedulingCheck        CheckName = "scheduling"         // whether a Kubernetes node would accept the new pod
+	AdmissionCheck         CheckName = "pod creation"       // whether the API server would admit the new pod
+	RollbackCheck          CheckName = "rollback"           // whether the previous revision could be restored
+	LivenessCheck          CheckName = "liveness probe"     // whether the probes leave time for a slow start
+	VolumeOwnerCheck       CheckName = "volume ownership"   // whether fsGroup makes the kubelet change the owner of every file
+	PullPolicyCheck        CheckName = "pull policy"        // whether the pod can start without its image registry
+	DigestsCheck           CheckName = "image digests"      // whether an image tag has the same digest on all nodes
 )
 
 var checks = []struct {
@@ -70,10 +70,10 @@ type Verdict int
 
 // The verdicts.
 const (
-	OK      Verdict = iota
-	Unknown         // the pod's spec or missing permissions prevent a decision
-	Warning         // the restart is allowed, but has a risk
-	Refused         // the restart must not happen
+	OK      Verdict = iota // the check has found no problem
+	Unknown                // the pod's spec or missing permissions prevent a decision
+	Warning                // the restart is allowed, but has a risk
+	Refused                // the restart must not happen
 )
 
 // Result is the outcome of one check, with an explanation and advice for the user.
@@ -112,7 +112,7 @@ type Restart struct {
 	Revision string
 	// RollbackRevision is the revision to roll back to if the new pod fails; empty if there is no rollback.
 	RollbackRevision string
-	// Image replaces the node's image in that revision; empty if it stays.
+	// Image replaces the chain node's image in Revision; empty if the image does not change.
 	Image string
 	// EditsWorkload is true if the operation changes the pod template or the replicas.
 	EditsWorkload bool
@@ -152,8 +152,8 @@ type checkInput struct {
 	nodeState workload.NodeState // the workload and pod of the node that restarts
 }
 
-// RequireRestartable runs the blocking checks for the restarts. It returns the first refusal, or the error of a
-// request that may succeed later.
+// RequireRestartable runs the blocking checks for the restarts. It returns a fault.Refused error for the first check
+// that refuses a restart. Any other error means that a check could not be completed, and that a retry might succeed.
 func (c Checker) RequireRestartable(ctx context.Context, restarts ...Restart) error {
 	for _, restart := range restarts {
 		for _, check := range checks {
@@ -193,8 +193,8 @@ func notChecked(err error) Result {
 	return Result{Verdict: Unknown, Message: "not checked: " + fault.Message(err).String()}
 }
 
-// Report runs all checks, and merges the equal results of several nodes. A check that every node has
-// passed has at most one result, with the verdict OK.
+// Report runs all checks. Nodes with the same problem share one Result. A check that every node has passed yields one
+// Result with the verdict OK, or none if the check has no message for that case.
 func (c Checker) Report(ctx context.Context, restarts []Restart) (all []Result) {
 	if !slices.ContainsFunc(restarts, c.appliesTo) {
 		return nil

@@ -40,6 +40,8 @@ func (in *checkInput) checkScheduling(ctx context.Context) (Result, error) {
 	if errors.As(CheckDeletionCanFinish(pod, in.Now), &deletionErr) {
 		return Result{Verdict: Refused, Message: deletionErr.Err.Error(), Advice: deletionErr.Advice}, nil
 	}
+	// The rest is the safety check that a running pod is not deleted if its replacement would stay Pending. Only a test
+	// can disable it.
 	if pod == nil || pod.Spec.NodeName == "" || control.Disabled("restart-schedulable") {
 		return Result{}, nil
 	}
@@ -47,7 +49,7 @@ func (in *checkInput) checkScheduling(ctx context.Context) (Result, error) {
 	obstacle, err := schedule.WhyUnschedulable(ctx, in.Clients.ForCluster(in.nodeState.Cluster), pod.Name,
 		pod.Spec.NodeName, hasAutoscaler, func() (*corev1.PodSpec, error) {
 			if in.Revision == in.nodeState.PodRevision {
-				return nil, nil
+				return nil, nil // the spec does not change
 			}
 			next, err := in.PodFromRevision(ctx, in.Ordinal, in.Revision)
 			if err != nil {

@@ -35,8 +35,8 @@ func (s StaleSetting) String() string {
 	return fmt.Sprintf("%s started before the last change of ConfigMap %s, and may run older settings", fault.JoinNames(s.Nodes), s.ConfigMap)
 }
 
-// maxRevisions limits how many pod template revisions StaleSettings reads. A network with a StatefulSet for each node
-// has a revision for each node.
+// maxRevisions limits how many pod template revisions StaleSettings reads. Without the limit, a network with a
+// StatefulSet for each node would need one request per node.
 const maxRevisions = 32
 
 // The concurrency and the timeout of the requests that ask rollcall-node which settings it runs with.
@@ -48,8 +48,9 @@ const (
 // StaleSettings finds the nodes that need a restart although their pod template is unchanged. It skips objects that
 // it cannot read.
 //
-// Kubernetes records only when a writer last changed an object, and not what changed. A harmless edit, such as that
-// of a label or of genesis.yaml, therefore counts too, unless the node reports that it runs the current settings.
+// Kubernetes records only when a writer last changed an object, and not what changed. A harmless edit, such as a change
+// of a label or of genesis.yaml, therefore also makes a node count as stale, unless the node reports that it runs the
+// current settings.
 func (c Checker) StaleSettings(ctx context.Context) (all []StaleSetting) {
 	nodesByConfigMap, suspects := map[string][]string{}, c.startedBeforeEdits(ctx)
 	isCurrent := concurrent.Map(suspects, parallelNodes, func(candidate possiblyStaleNode) bool { return c.runsCurrentSettings(ctx, candidate) })
@@ -74,6 +75,7 @@ func (c Checker) startedBeforeEdits(ctx context.Context) (all []possiblyStaleNod
 	namesByRevision, configMaps := map[string][]string{}, map[string]*corev1.ConfigMap{}
 	for _, ordinal := range c.NodeStates.ExpectedNodes() {
 		node := c.NodeStates.ByOrdinal[ordinal]
+		// IsOutdated means that the pod template has changed, so the node needs a restart in any case.
 		if node.Pod == nil || node.IsOutdated ||
 			node.PodRevision == "" || firstStart(node.Pod).IsZero() {
 			continue
@@ -108,7 +110,8 @@ func (c Checker) runsCurrentSettings(ctx context.Context, candidate possiblyStal
 	return err == nil && string(digest) == nodeapi.SettingsDigest(candidate.configMap.Data)
 }
 
-// hasOtherFiles reports whether a ConfigMap has entries that the chain binary may read without rollcall-node.
+// hasOtherFiles reports whether a ConfigMap has entries that rollcall-node does not know. The chain binary might read
+// those files directly, so rollcall-node cannot confirm that they are in effect.
 func hasOtherFiles(configMap *corev1.ConfigMap) bool {
 	for entry := range configMap.Data {
 		needsNoRestart := nodeapi.IsWrittenByRollcall(entry) || entry == nodeapi.GenesisEntry || entry == nodeapi.SyncModeEntry

@@ -22,8 +22,8 @@ type persistence int
 
 const (
 	undetermined persistence = iota // a script or the image chooses the directory
-	persistent
-	ephemeral
+	persistent                      // the directory is on a volume that outlives the pod
+	ephemeral                       // the directory is deleted with the pod
 )
 
 // storage is where a revision keeps the chain data.
@@ -39,9 +39,10 @@ type storage struct {
 }
 
 var (
-	// startCommandPattern matches the whole command of a script that starts the node.
+	// startCommandPattern finds the command that starts the node in a shell script, such as "simd start --home /data".
 	startCommandPattern = regexp.MustCompile(`(?m)[^\n;&|]*[ \t]start(?:$|[ \t][^\n;&|]*)`)
-	// dataRelocationPattern matches the ways to keep the data outside the home directory.
+	// dataRelocationPattern matches the ways to keep the data outside the home directory: a symbolic link, and the
+	// setting db_dir.
 	dataRelocationPattern = regexp.MustCompile(`(?i)\bln\s+-\w*s|db[_-]dir`)
 )
 
@@ -82,6 +83,7 @@ func storageOf(pod *corev1.Pod, claims []string) storage {
 	dataDir := path.Join(home, "data")
 	result := storage{startedByRollcallNode: nodepod.UsesWrapper(container)}
 	var persistentMounts []string
+	// If the exact location cannot be determined, the layout consists of every setting that could affect the location.
 	layoutParts := []string{home, container.WorkingDir}
 	for _, mount := range container.VolumeMounts {
 		writable, outlives := classifyVolume(pod, claims, mount.Name)
@@ -106,6 +108,8 @@ func storageOf(pod *corev1.Pod, claims []string) storage {
 	case slices.Contains(persistentMounts, mount.MountPath):
 		result.persistence, result.layout = persistent, path.Join(mount.Name, mount.SubPath,
 			mount.SubPathExpr, strings.TrimPrefix(dataDir, mount.MountPath))
+	// The data directory is not on a persistent volume. If such a volume is mounted below the data directory, the
+	// result stays undetermined.
 	case !slices.ContainsFunc(persistentMounts, func(dir string) bool { return nodepod.IsWithinDir(dir, dataDir) }):
 		result.persistence, result.problem = ephemeral, fmt.Sprintf("the data directory %s is outside the persistent volume at %s",
 			dataDir, strings.Join(persistentMounts, " and "))
@@ -115,7 +119,7 @@ func storageOf(pod *corev1.Pod, claims []string) storage {
 
 // classifyVolume reports whether a volume can hold data, and whether that data outlives the pod.
 func classifyVolume(pod *corev1.Pod, claims []string, name string) (writable, outlivesPod bool) {
-	if slices.Contains(claims, name) { // a claim template replaces a volume with its name
+	if slices.Contains(claims, name) { // a claim template overrides a volume of the same name
 		return true, true
 	}
 	for _, volume := range pod.Spec.Volumes {

@@ -17,6 +17,8 @@ import (
 // checkWorkloadOwner checks that no Kubernetes operator controls the workload. Such an operator would revert
 // Rollcall's changes.
 func (in *checkInput) checkWorkloadOwner(context.Context) (Result, error) {
+	// There are two cases. The operator creates the pod directly, so that there is no pod template to edit. Or the
+	// operator owns the StatefulSet.
 	var editErr *fault.Error
 	if in.EditsWorkload && errors.As(in.NodeStates.Layout.RequirePodTemplate(in.Ordinal), &editErr) {
 		return Result{Verdict: Refused, Message: "an operator controls its pod, which Rollcall can only restart",
@@ -51,7 +53,7 @@ func (in *checkInput) checkImageDigests(context.Context) (Result, error) {
 	return Result{}, nil
 }
 
-// imageIDs is the set of IDs that the pods report for each image name.
+// imageIDs maps an image name to the set of image IDs (digests) that the pods with that image report.
 type imageIDs map[string]map[string]bool
 
 func (c Checker) runningImages() imageIDs {
@@ -59,9 +61,9 @@ func (c Checker) runningImages() imageIDs {
 		return c.images
 	}
 	images := imageIDs{}
-	for _, unit := range c.NodeStates.ByOrdinal {
-		if id := workload.ImageID(unit.Pod); id != "" {
-			name := workload.NodeContainer(unit.Pod).Image
+	for _, nodeState := range c.NodeStates.ByOrdinal {
+		if id := workload.ImageID(nodeState.Pod); id != "" {
+			name := workload.NodeContainer(nodeState.Pod).Image
 			if images[name] == nil {
 				images[name] = map[string]bool{}
 			}

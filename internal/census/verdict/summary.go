@@ -9,8 +9,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// This file words the failures in a Verdict, which is the evaluated health of a whole network, for status conditions
-// and command output.
+// This file describes the failures of a network as text, for status conditions and command output. Its input is a
+// Verdict, the evaluated health of the whole network.
 
 // Failure describes a known failure of the network; empty if there is none.
 func (v Verdict) Failure() string {
@@ -72,7 +72,7 @@ func (v Validator) Failure() string {
 		return "tombstoned"
 	case v.SigningState == NotSigning:
 		return "not signing"
-	case v.SigningState != MissingFromSet:
+	case v.SigningState != MissingFromSet: // the cases below explain why a validator is outside the set
 		return ""
 	case v.Stake == chain.Jailed:
 		return "jailed"

@@ -89,7 +89,7 @@ type classifier struct {
 	network    *v1alpha1.ValidatorNetwork
 	census     *census.Census
 	options    Options
-	chainState State // Healthy if it produces blocks
+	chainState State // Healthy if the chain produces blocks; otherwise Halted or Unknown
 }
 
 func (cl classifier) classifyValidators(desiredCount int) (all []Validator) {
@@ -130,8 +130,9 @@ func (cl classifier) finding(validator Validator, actual census.Validator) censu
 	return healthFinding
 }
 
-// desiredValidators returns the validators that belong in the consensus set. Until the first operation has recorded
-// status.members, it prefers the listed validators that have a stake.
+// desiredValidators returns the validators that belong in the consensus set. Normally they follow from status.members,
+// the list of the network's validators. Until an operation has written that list, the function takes the validators
+// that already have a stake, and adds others in order until there are desiredCount.
 func desiredValidators(observed *census.Census, layout roster.Layout, desiredCount int) roster.Ordinals {
 	planned, _ := layout.ValidatorsForCount(desiredCount) // an operation reports the error if too few validators are listed
 	if layout.HasMembers() {
@@ -170,6 +171,7 @@ func (cl classifier) signingState(validator census.Validator, isDesired bool) Si
 // isBeingStaked reports whether a running operation is bringing a validator into the set.
 func (cl classifier) isBeingStaked(validator census.Validator) bool {
 	op := cl.network.Status.LastOperation
+	// RunEnded means that the operation has ended, although the status still shows it as running.
 	if op == nil || op.Phase != v1alpha1.OperationRunning || cl.options.RunEnded {
 		return false
 	}
@@ -184,8 +186,8 @@ func (cl classifier) isBeingStaked(validator census.Validator) bool {
 	}
 }
 
-// hasDroppedOut reports whether status.roster records that a validator had already joined the set. If it is no
-// longer in the set, its staking record may be outdated.
+// hasDroppedOut reports whether a validator that is outside the set was in it before, according to status.roster. Such
+// a validator is not about to join, even if an outdated staking record still shows it as bonded.
 func (cl classifier) hasDroppedOut(validator census.Validator) bool {
 	return slices.ContainsFunc(cl.network.Status.Roster, func(e v1alpha1.RosterEntry) bool {
 		return int(e.Ordinal) == validator.Ordinal && e.LeftHeight == 0 &&

@@ -19,7 +19,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
 )
 
-// MaxAge is the age from which a census no longer shows the present state.
+// MaxAge is the age above which a census is too old to show the present state.
 const MaxAge = 2 * time.Minute
 
 // State summarizes a verdict.
@@ -42,10 +42,10 @@ var States = []State{Healthy, Degraded, Halted, Unknown}
 
 // The reasons for the state Unknown, besides census.ReasonClusterUnknown.
 const (
-	ReasonNoCensus  census.Reason = "NoCensus"
-	ReasonOutdated  census.Reason = "Outdated"
-	ReasonNoCommits census.Reason = "NoCommits"
-	// ReasonBlockOverdue is a likely halt that is too young to be confirmed.
+	ReasonNoCensus  census.Reason = "NoCensus"  // the network could not be observed
+	ReasonOutdated  census.Reason = "Outdated"  // the census is older than MaxAge
+	ReasonNoCommits census.Reason = "NoCommits" // the census has no commit with signatures
+	// ReasonBlockOverdue means that the chain has probably halted, but too recently for the halt to be confirmed.
 	ReasonBlockOverdue census.Reason = "BlockOverdue"
 )
 
@@ -59,11 +59,12 @@ type Verdict struct {
 	SignersKnown bool
 	Height       int64
 	DesiredCount int
-	Chain        census.Finding
+	Chain        census.Finding // the health of the chain itself
 	// Validators are sorted by ordinal. They include desired validators that do not exist yet.
 	Validators []Validator
 
-	// Power has the signing power in Live, which is 0 unless the chain is known to produce blocks.
+	// Power is the voting power of the consensus set. Power.Live is the part that signs, and is 0 unless the chain is
+	// known to produce blocks.
 	Power quorum.Power
 	// ReadyValidators are this network's validators in the consensus set that have a ready pod, and the external
 	// validators that signed the last commits. ReadyPower is their voting power.
@@ -89,7 +90,8 @@ type Options struct {
 	RunEnded bool
 	// LacksPodData is true if the census has no information on pods.
 	LacksPodData bool
-	// FindingFor, if set, provides the findings for a census that was taken without the nodes' status.
+	// FindingFor, if set, supplies each validator's finding in place of the census. Set it if the census lacks the RPC
+	// status of the chain nodes.
 	FindingFor func(Validator) census.Finding
 }
 
@@ -122,8 +124,9 @@ func (v Verdict) chainProgress(observed *census.Census, options Options) (State,
 	case len(observed.Commits) == 0:
 		return Unknown, ReasonNoCommits
 	case IsBlockOverdue(observed) && !options.LacksPodData && !v.ReadyPower.HasQuorum():
-		// The last commits predate the pod failures, so they do not show who signs now. An overdue block alone is not
-		// enough, because clock skew can make a block seem late.
+		// Too many pods have failed for a quorum. The last commits are from before those failures, so they do not show
+		// who signs now. An overdue block alone would not justify this result, because clock skew can make a block seem
+		// late.
 		return Unknown, ReasonBlockOverdue
 	}
 	return Healthy, census.ReasonSigning

@@ -25,14 +25,14 @@ type Role string
 
 // The roles.
 const (
-	Signing    Role = "signs"
-	VotesLate  Role = "late"    // signs, but the commits lack a third of its votes
-	Unready    Role = "unready" // signs from a pod that is not ready
-	Stopped    Role = "stopped"
-	Jailed     Role = "jailed"
-	Tombstoned Role = "tombstoned"
-	Displaced  Role = "displaced" // staked, but outside the active set
-	Unstaked   Role = "unstaked"
+	Signing    Role = "signs"       // signs every block
+	VotesLate  Role = "late"        // signs, but the commits lack a third of its votes
+	Unready    Role = "unready"     // signs from a pod that is not ready
+	Stopped    Role = "stopped"     // in the consensus set, but its pod is down
+	Jailed     Role = "jailed"      // jailed, and so outside the consensus set
+	Tombstoned Role = "tombstoned"  // has double-signed, and is still a desired validator
+	Displaced  Role = "displaced"   // staked, but outside the active set
+	Unstaked   Role = "unstaked"    // has no stake
 	Retired    Role = "retired"     // tombstoned, and removed on purpose
 	HandedOver Role = "handed over" // its key has moved to another network
 )
@@ -52,8 +52,9 @@ type Scenario struct {
 	Halted        bool
 	// ScalingUp is true while a scale-up runs.
 	ScalingUp bool
-	// StakesRecorded is true if the ValidatorNetwork's status has the current staking states. Otherwise it still
-	// lists the validators as bonded, except those that an operation has changed.
+	// StakesRecorded is true if the ValidatorNetwork's status has the current staking states. Otherwise the status is
+	// outdated: it still lists a jailed, tombstoned or displaced validator as bonded. The roles that result from a
+	// Rollcall operation (Retired, HandedOver and Unstaked) are always recorded.
 	StakesRecorded bool
 }
 
@@ -85,8 +86,8 @@ func RandomScenario(seed uint64) Scenario {
 }
 
 const (
-	height = 200
-	power  = 100
+	height = 200 // the height of the fake chain
+	power  = 100 // the voting power of each validator
 )
 
 // Build returns the scenario's network, and a census that was taken at now.
