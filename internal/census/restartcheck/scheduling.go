@@ -68,7 +68,7 @@ func (in *checkInput) checkScheduling(ctx context.Context) (Result, error) {
 		return Result{}, nil
 	}
 	advice := remedy.New("make the node schedulable, for example with %s, then %s",
-		remedy.Kubectl("uncordon %s", pod.Spec.NodeName), remedy.RunCommandAgain)
+		remedy.Kubectl("uncordon %s", pod.Spec.NodeName).InCluster(in.nodeState.Cluster), remedy.RunCommandAgain)
 	if !hasAutoscaler {
 		advice = remedy.New("%s; if an autoscaler creates the node, annotate the ValidatorNetwork with %s=true",
 			advice, schedule.AutoscalerAnnotation)

@@ -107,7 +107,7 @@ func checkScheduling(ctx context.Context, session *step.Session, units *workload
 	}
 	return fault.New(fault.Refused, "%s", result.Text()).
 		WithAdvice("make the node schedulable before the height, for example with %s",
-			remedy.Kubectl("uncordon %s", units.ByOrdinal[ordinal].Pod.Spec.NodeName))
+			remedy.Kubectl("uncordon %s", units.ByOrdinal[ordinal].Pod.Spec.NodeName).InCluster(units.ByOrdinal[ordinal].Cluster))
 }
 
 // missingKeyAdvice returns the advice for the first of the given validators whose Secret lacks its consensus key. It is
