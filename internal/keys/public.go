@@ -10,7 +10,7 @@ import (
 	"slices"
 )
 
-// typeSDK is the public key's type in the JSON of the Cosmos SDK.
+// typeSDK is the type name of an ed25519 public key in the Cosmos SDK's JSON format.
 const typeSDK = "/cosmos.crypto.ed25519.PubKey"
 
 // publicKeyJSON is a public key in the JSON format of CometBFT or the Cosmos SDK. The key may be nested in a node's
@@ -22,6 +22,7 @@ type publicKeyJSON struct {
 	SDKKey  string          `json:"key"`
 	Private json.RawMessage `json:"priv_key"`
 
+	// A /status response has the key at result.validator_info.pub_key.
 	Result    *publicKeyJSON `json:"result"`
 	Validator *publicKeyJSON `json:"validator_info"`
 	Public    *publicKeyJSON `json:"pub_key"`

@@ -50,11 +50,11 @@ func toUTF8(content []byte) ([]byte, encoding) {
 	default:
 		return content, ""
 	}
-	units := make([]uint16, len(content)/2)
-	for i := range units {
-		units[i] = order.Uint16(content[2*i:])
+	codeUnits := make([]uint16, len(content)/2)
+	for i := range codeUnits {
+		codeUnits[i] = order.Uint16(content[2*i:])
 	}
-	return bytes.TrimPrefix([]byte(string(utf16.Decode(units))), byteOrderMark), encodingUTF16
+	return bytes.TrimPrefix([]byte(string(utf16.Decode(codeUnits))), byteOrderMark), encodingUTF16
 }
 
 // isEncodedTwice reports whether content is readable text in base64. That happens if a user encodes a Secret's data

@@ -61,7 +61,8 @@ type StartupActivity struct {
 // Prepared is the report that rollcall-node logs once it has prepared the node, right before it starts the chain
 // binary.
 type Prepared struct {
-	// ResyncID is the ID of the resync request in the pod's ConfigMap. It is empty if there is no request.
+	// ResyncID is the ID of the ResyncRequest that rollcall-node has found in the pod's ConfigMap. It is empty if there
+	// is no request.
 	ResyncID string `json:"resync"`
 	// SnapshotInterval is the number of blocks between the node's state sync snapshots, or 0 if the node takes
 	// none. It is nil if rollcall-node is too old to support resync requests.
@@ -73,10 +74,11 @@ type Prepared struct {
 	JoinedExistingChain bool `json:"joined"`
 	// SupportsRollback is true if rollcall-node keeps the previous data until the new data works. Older versions do not.
 	SupportsRollback bool `json:"reverts"`
-	// SetAsideHeight is the last block of the data that the node has moved aside, because a state sync is faster
-	// than a replay of the missing blocks. Otherwise it is 0.
+	// SetAsideHeight is set if the node was so far behind that a state sync is faster than a replay of the missing
+	// blocks. The node then moves its chain data aside, and this is the last height of that data.
 	SetAsideHeight int64 `json:"setAsideHeight,omitempty"`
-	// UnknownSettings are warnings about the user's settings that the binary's default files lack.
+	// UnknownSettings has warnings about settings that the user has specified, but that do not occur in the chain
+	// binary's default configuration files.
 	UnknownSettings []string `json:"unknownSettings,omitempty"`
 }
 

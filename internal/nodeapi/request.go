@@ -1,8 +1,8 @@
 // Package nodeapi defines the protocol between Rollcall's operations and rollcall-node, the wrapper that runs the chain
 // binary in a pod. Rollcall sends requests through a ConfigMap, and rollcall-node reports in its log.
 //
-// A request may be missed: the kubelet may serve the ConfigMap from a stale cache, and an older rollcall-node ignores
-// requests. Only a report in the log proves that a request has arrived.
+// A request does not always arrive: the kubelet can serve the ConfigMap from a stale cache, and an older rollcall-node
+// ignores requests. Only a report in the log proves that a request has arrived.
 package nodeapi
 
 import (
@@ -40,8 +40,8 @@ type ResyncRequest struct {
 	// DeleteFirst allows the deletion of the previous data before the new data works, if the volume
 	// cannot hold both.
 	DeleteFirst bool `json:"deleteFirst,omitempty"`
-	// MinSigningHeight raises the signing state, so that the key signs only above this height. A
-	// volume whose signing state is lost or unreadable requires it.
+	// MinSigningHeight raises the height in priv_validator_state.json, so that the key signs only above this height. It
+	// is required if that file is lost or unreadable.
 	MinSigningHeight int64 `json:"minSigningHeight,omitempty"`
 	// UpgradeHeight is the height of the chain's last upgrade. Older data is refused.
 	UpgradeHeight int64 `json:"upgradeHeight,omitempty"`
@@ -52,7 +52,7 @@ type ResyncRequest struct {
 	RPC []string `json:"rpc,omitempty"`
 	// MountsDataDirOnly is true if the restore Job mounts the data directory, but not the home directory.
 	MountsDataDirOnly bool `json:"dataOnly,omitempty"`
-	// CheckOwner makes the restore Job refuse data that belongs to another user.
+	// CheckOwner makes the restore Job refuse data whose files belong to another Unix user.
 	CheckOwner bool `json:"checkOwner,omitempty"`
 	// FinalAction is set for a follow-up restore Job, after an earlier Job has installed the new data. The Job then
 	// only restores or deletes the previous data.

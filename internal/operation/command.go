@@ -10,7 +10,7 @@ import (
 // operations may share a command.
 type Command struct {
 	Name string
-	// Argument is the parameter that the positional arguments set; empty if the command takes none.
+	// Argument is the name of the parameter that the positional arguments set; empty if the command takes none.
 	Argument string
 	// ArgsUsage shows the positional arguments in the help, such as "NAME...". With "...", the command accepts several arguments.
 	ArgsUsage string
@@ -45,15 +45,15 @@ type Confirmation struct {
 // command's arguments.
 type RetrySource int
 
-// The sources of a retry command.
+// The values of RetrySource. Each comment lists the arguments of the retry command.
 const (
-	NoRetry        RetrySource = iota
-	RetryCount                 // the desired count
-	RetryUnstaked              // the validators that the plan unstakes
-	RetryChanged               // all validators that the plan changes
-	RetryRestarted             // the validators that a rolling restart was asked to restart, and the parameters noRollback and allowPause
-	RetryImage                 // the image of an upgrade or a recovery, and the halt height
-	RetryHandover              // for the move of a consensus key: the validator, the cluster, the direction and the minimum signing height
+	NoRetry        RetrySource = iota // no retry command can be built
+	RetryCount                        // the desired number of validators
+	RetryUnstaked                     // the validators that the plan unstakes
+	RetryChanged                      // all validators that the plan changes
+	RetryRestarted                    // the validators that a rolling restart was asked to restart, and the parameters noRollback and allowPause
+	RetryImage                        // the image of an upgrade or a recovery, and the halt height
+	RetryHandover                     // for the move of a consensus key: the validator, the cluster, the direction and the minimum signing height
 )
 
 // ByCommand returns the operations that a subcommand submits.
@@ -61,8 +61,8 @@ func ByCommand(name string) []Operation {
 	return slices.DeleteFunc(slices.Clone(All), func(o Operation) bool { return o.Command.Name != name })
 }
 
-// Flags returns the flags that set a parameter, such as --lock-wait. A positional or implicit
-// parameter has none.
+// Flags returns the flags that set a parameter, such as --lock-wait. A parameter has no flag if it is a positional
+// argument, or if the plugin determines its value.
 func (o Operation) Flags(param Parameter) []string {
 	if param.Implicit || param.Name == o.Command.Argument || o.Command.Name == "" {
 		return nil

@@ -38,8 +38,9 @@ type Operation struct {
 	// Description is a paragraph with line breaks. It names neither flags nor parameters, because
 	// both the plugin and Argo show it.
 	Description string
-	// Activity describes a run in progress. The status display prints it after the user's name, as in "alice unjails a validator". It is empty
-	// if the validator counts describe the run.
+	// Activity describes a run in progress. The status display prints it after the user's name, as in "alice unjails a
+	// validator". It is empty for an operation that adds or removes validators, for which the display prints the
+	// validator counts.
 	Activity string
 	Steps    []Step
 	// OwnParameters are the operation's parameters in addition to those that all operations share. An entry with the name of a shared
@@ -48,30 +49,30 @@ type Operation struct {
 	Command       Command
 	RetrySource   RetrySource
 
-	// Stakes is true if the operation stakes the desired validators that lack a stake, and Unstakes if it
-	// unstakes the validators that are not desired.
+	// Stakes is true if the operation stakes the validators that the network should have, but that have no stake yet.
+	// Unstakes is true if it unstakes the validators that the network should no longer have.
 	Stakes, Unstakes bool
-	// Unjails is true if it may unjail the named validator.
+	// Unjails is true if the operation can unjail the validator that the user names.
 	Unjails bool
-	// ChangesKey is true if it changes the key or the signer of the named validator, and RegistersKey if
-	// it sends that key to the chain.
+	// ChangesKey is true if the operation changes the consensus key or the signer of the validator that the user names.
+	// RegistersKey is true if the operation also sends the new public key to the chain.
 	ChangesKey, RegistersKey bool
 	// SelectsPods is true if the operation's plan chooses the validators to restart when the user names none.
 	SelectsPods bool
 	// Restarts is true if the operation restarts validators or changes their signer, and moves no stake. The progress of such an operation
 	// cannot be derived from the stakes, only from the plan in the ValidatorNetwork's status.
 	Restarts bool
-	// RollsBack is true if a run undoes a change that fails, and then exits with fault.TimedOut. Its Job is
-	// not retried after that code, because a retry would stop the validator again for the same change.
+	// RollsBack is true if a run undoes a change that fails, and then exits with fault.TimedOut. The run's Job is not
+	// retried after that exit code, because a retry would stop the validator again for the same change.
 	RollsBack bool
 	// IsResumable is true if reconcile, Rollcall's drift repair, continues an interrupted run from the request that the run has recorded.
 	IsResumable bool
-	// Retires is true if the named validators are added to spec.retired, which keeps them out at any validator count.
+	// Retires is true if the named validators are added to spec.retired, so that no later scale-up adds them again.
 	Retires bool
 	// IsUsableForRepair is true if reconcile may run the operation to repair drift.
 	IsUsableForRepair bool
-	// WaitsForHeight is true if a run waits for a block height, which may take months. Before the wait, its Workflow tests the new image on
-	// each Kubernetes node.
+	// WaitsForHeight is true if a run waits for a block height, which may take months. Before the wait, its Workflow
+	// tests the new chain image on each Kubernetes node.
 	WaitsForHeight bool
 	// ContainerPerStep is true if the workflow's pod has a container for each step. Otherwise one
 	// container runs all steps.

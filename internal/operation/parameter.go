@@ -35,7 +35,8 @@ type Parameter struct {
 	// AlwaysSent is true if the plugin submits the value even when the user has not set the flag. Otherwise the default of the installed
 	// WorkflowTemplate or CronJob applies, which an administrator may have changed.
 	AlwaysSent bool
-	// InCronJob is true if the operation's CronJob sets the default in an environment variable. Otherwise the default in the code applies.
+	// InCronJob is true if the manifest of the operation's CronJob lists the parameter's environment variable, with
+	// Default as its value. Otherwise the variable is unset, and the container uses its built-in default.
 	InCronJob bool
 }
 

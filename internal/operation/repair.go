@@ -24,12 +24,14 @@ func Repair() Operation {
 	for _, p := range sharedParameters {
 		switch p.Name {
 		case ParamLockWait, ParamDryRun:
-			// A repair has neither parameter. It must not wait for the lock, because it was chosen for the current state, which the wait would
-			// make stale.
+			// A repair has neither parameter. It must not wait for the network's lock: the repair was chosen for the
+			// state that was just observed, and the run that holds the lock may change that state.
 		case ParamNetwork:
 			parameters = append(parameters, p,
-				Parameter{Name: ParamAfterToken, Kind: Integer, Description: "Fencing token at the time of the decision; the run exits with code 3 if another run has held the lock since."},
-				Parameter{Name: ParamResume, Kind: Boolean, Default: "false", Description: "Finish an interrupted restart, upgrade, key change or resync, and start nothing new."},
+				Parameter{Name: ParamAfterToken, Kind: Integer,
+					Description: "Fencing token at the time of the decision; the run exits with code 3 if another run has held the lock since."},
+				Parameter{Name: ParamResume, Kind: Boolean, Default: "false",
+					Description: "Finish an interrupted restart, upgrade, key change or resync, and start nothing new."},
 			)
 		default:
 			parameters = append(parameters, p)

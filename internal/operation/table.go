@@ -22,12 +22,12 @@ const (
 	ParamValidators   = "validators"
 	ParamNames        = "names"
 	ParamImage        = "image"
-	ParamFrom         = "from"
+	ParamFrom         = "from" // the validator whose chain data is copied
 	ParamNoRollback   = "noRollback"
 	ParamAllowPause   = "allowPause"
-	ParamSide         = "side"
-	ParamFloor        = "floor"
-	ParamTo           = "to"
+	ParamSide         = "side"  // for a key that moves between networks: whether it moves in or out
+	ParamFloor        = "floor" // the minimum height at which a moved key may sign
+	ParamTo           = "to"    // the cluster to which a validator moves
 	ParamHaltHeight   = "haltHeight"
 	ParamPropose      = "propose"
 	ParamSnapshot     = "snapshot"
@@ -36,7 +36,7 @@ const (
 	ParamNetwork      = "network"
 	ParamLockWait     = "lockWait"
 	ParamReadyTimeout = "readyTimeout"
-	ParamTroubleAfter = "troubleAfter"
+	ParamTroubleAfter = "troubleAfter" // how long a new pod's startup error is tolerated
 	ParamDryRun       = "dryRun"
 	ParamUser         = "user"
 	ParamReason       = "reason"
@@ -71,7 +71,9 @@ var (
 	validatorsParam = Parameter{
 		Name: ParamValidators, Kind: Integer, Required: true, Description: "Desired number of validators, in decimal digits.",
 	}
-	namesToRemoveParam = Parameter{Name: ParamNames, Required: true, Description: "Comma-separated names of the validators to remove; pod names if they share a StatefulSet."}
+	namesToRemoveParam = Parameter{
+		Name: ParamNames, Required: true, Description: "Comma-separated names of the validators to remove; pod names if they share a StatefulSet.",
+	}
 	validatorNameParam = Parameter{Name: ParamNames, Required: true, Description: "Name of the validator; its pod name if the validators share a StatefulSet."}
 
 	signedTxParam = Parameter{
@@ -93,6 +95,7 @@ var (
 	acquireLockStep = Step{Name: "acquire-lock", Summary: "acquire the network's lock"}
 	planStep        = Step{Name: "plan", Summary: "plan the operation and check that it is safe"}
 
+	// openingSteps begin an operation, up to the plan.
 	openingSteps = []Step{acquireLockStep, {Name: "load-keys", Summary: "validate the validators' keys"}, planStep}
 	// joinSteps add validators. A chain node is synced before it is staked.
 	joinSteps = []Step{
@@ -108,6 +111,7 @@ var (
 		{Name: "scale", Summary: "stop the removed validators' pods"},
 		{Name: "wait-ready", Summary: "wait until the removed pods have terminated"},
 	}
+	// closingSteps end every operation.
 	closingSteps = []Step{
 		{Name: "save-state", Summary: "record the result in the ValidatorNetwork's status"},
 		{Name: "release-lock", Summary: "release the network's lock"},
@@ -199,7 +203,10 @@ Followers, such as sentries and RPC nodes, restart last, and must execute new bl
 		Activity: "restarts the validators in turn",
 		Steps:    slices.Concat(openingSteps, []Step{{Name: "roll", Summary: "restart the validators and verify that each signs again"}}, closingSteps),
 		OwnParameters: []Parameter{
-			{Name: ParamNames, Description: "Comma-separated names of the validators or followers to restart, or empty for all; pod names if they share a StatefulSet."},
+			{
+				Name:        ParamNames,
+				Description: "Comma-separated names of the validators or followers to restart, or empty for all; pod names if they share a StatefulSet.",
+			},
 			{
 				Name: "atOnce", Kind: Concurrency, Default: "1", AlwaysSent: true,
 				Description: "Maximum number of concurrent restarts, or auto for the largest safe batches; the first validator restarts alone.",
@@ -291,7 +298,8 @@ when to switch signers.`,
 		}, closingSteps),
 		OwnParameters: []Parameter{
 			validatorNameParam, signedTxParam,
-			readyTimeoutParam.withDefaultAndDescription("10m", "How long the validator may take to sign with the new key, including the switch of remote signers."),
+			readyTimeoutParam.withDefaultAndDescription("10m",
+				"How long the validator may take to sign with the new key, including the switch of remote signers."),
 		},
 		Command: Command{
 			Name: Rotate, Argument: ParamNames, ArgsUsage: "NAME", PlanInCluster: true,

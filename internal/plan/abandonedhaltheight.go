@@ -18,14 +18,17 @@ import (
 // stoppedAtAbandonedHeight returns the nodes that have stopped at a canceled halt height, and must be restarted with
 // their current binary.
 //
-// It returns nodes only if the chain is halted, and the upgrade can no longer take place. That is so if a validator has
-// already executed the block with the current binary, and the validators that could still upgrade have no quorum. If
-// the chain also has validators that this network does not manage, it returns nil, because a user must decide.
+// It returns nodes only if the chain is halted, and the upgrade can no longer take place. The upgrade is impossible if
+// a validator has already executed the block at the halt height with the current binary, and the validators that could
+// still upgrade have no quorum. If the chain also has validators that this network does not manage, it returns nil,
+// because a user must decide.
 func stoppedAtAbandonedHeight(observed *census.Census) (stopped roster.Ordinals) {
 	if !observed.IsHalted() || len(observed.ExternalValidators()) > 0 || control.Disabled("late-halt-height-removal") {
 		return nil
 	}
-	anyPassedHeight, cannotUpgrade, images := false, map[string]int64{}, map[string]bool{}
+	anyPassedHeight := false
+	cannotUpgrade := map[string]int64{} // voting power, by validator address
+	images := map[string]bool{}
 	for _, node := range observed.AllNodes() {
 		state, height := observed.NodeStates.ByOrdinal[node.Ordinal], haltHeightOf(node)
 		switch {
@@ -33,9 +36,11 @@ func stoppedAtAbandonedHeight(observed *census.Census) (stopped roster.Ordinals)
 			continue
 		case CrashesWithoutHaltMessage(node.Pod):
 			cannotUpgrade[node.Identity.Address] = node.Power()
+		// This validator has no halt height, and has executed the chain's last block with the current binary.
 		case height == 0 && node.SetEntry != nil &&
 			node.Node != nil && node.Node.Height == observed.Height:
 			anyPassedHeight, cannotUpgrade[node.Identity.Address] = true, node.Power()
+		// This pod has reached its halt height, but the setting was already removed from its pod template.
 		case height > 0 && height <= observed.Height && state.HaltHeight == 0:
 			stopped = stopped.Union(roster.Ordinals{node.Ordinal})
 		}

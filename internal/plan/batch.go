@@ -14,8 +14,9 @@ import (
 // This file chooses how many validators a rolling restart may stop at the same time, and which of them. It considers
 // the quorum and the failure domains: Kubernetes nodes, zones or clusters whose validators can fail together.
 
-// restartBatch returns the signing validators that restart together next. It returns no validator if the chain cannot
-// continue without the first in signing. signing must be sorted by ascending power, which gives the largest batch.
+// restartBatch returns the signing validators that restart together next. The parameter signing lists the candidates,
+// and must be sorted by ascending power, which gives the largest batch. The result is empty if the chain cannot
+// continue without the first candidate.
 func restartBatch(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, signing []census.Validator, atOnce operation.RestartLimit) []census.Validator {
 	batchSizeOf := func(order []census.Validator) int {
 		return survivableBatchSize(vnet, observed, order[:min(maxStoppable(vnet, observed, order), max(1, int(atOnce)))])
@@ -61,7 +62,7 @@ func ordersByDomain(observed *census.Census, signing []census.Validator, batchSi
 		return cmp.Or(cmp.Compare(min(len(a)%batchSize, 1), min(len(b)%batchSize, 1)), cmp.Compare(len(b), len(a)))
 	})
 	// With unequal voting powers, the first domain may not fit into a batch while another domain does. So also return
-	// the rotations of the order.
+	// the orders that start with each of the other domains.
 	const maxOrders = 8
 	for i := range min(len(groups), maxOrders) {
 		orders = append(orders, slices.Concat(slices.Concat(groups[i:], groups[:i])...))
@@ -69,21 +70,21 @@ func ordersByDomain(observed *census.Census, signing []census.Validator, batchSi
 	return orders
 }
 
-// survivableBatchSize returns how many of a batch's first validators may be down while spec.safety.survive still holds,
-// which means that the chain would survive the additional loss of one failure domain. It always allows one restart, as
-// spec.safety.faultBudget does.
+// survivableBatchSize returns how many validators, counted from the start of batch, can be down without violating
+// spec.safety.survive. That setting requires the chain to keep its quorum if a whole failure domain is lost as well. A
+// single restart is always allowed, because a rolling restart could otherwise never proceed.
 func survivableBatchSize(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, batch []census.Validator) int {
 	kind := vnet.Spec.Safety.Survive
 	if kind == "" || len(batch) < 2 {
 		return len(batch)
 	}
 	set, indexByName := observed.Placement(), map[string]int{}
-	for i, holder := range set.Validators {
-		indexByName[holder.Name] = i
+	for i, member := range set.Validators {
+		indexByName[member.Name] = i
 	}
 	for i, validator := range batch {
-		holder := &set.Validators[indexByName[observed.NodeStates.Layout.Name(observed.NodeStates.Layout.ValidatorOf(validator.Ordinal))]]
-		holder.IsSigning, set.Power.Live = false, set.Power.Live-holder.Power
+		member := &set.Validators[indexByName[observed.NodeStates.Layout.Name(observed.NodeStates.Layout.ValidatorOf(validator.Ordinal))]]
+		member.IsSigning, set.Power.Live = false, set.Power.Live-member.Power
 		if set.DistributionBy(kind).IfLost != domains.ChainContinues {
 			return max(i, 1)
 		}

@@ -17,7 +17,7 @@ type Batcher struct {
 	// AtOnce is the number of concurrent restarts that the user has requested, or operation.AutoRestartLimit.
 	AtOnce operation.RestartLimit
 	// MayLoseData reports whether a restart might lose a node's chain data, because it is unknown whether that data is
-	// on a persistent volume. It is nil if there is no such risk.
+	// on a persistent volume. The function is nil if no node has that risk.
 	MayLoseData func(c *census.Census, ordinal int) bool
 	// TemplateVerified is true once a restarted validator has signed, which shows that the pod template works.
 	TemplateVerified bool
@@ -43,9 +43,9 @@ func (p Batcher) NextBatch(
 	size := p.MaxBatchSize(observed, remaining)
 	inConsensusSet := func(ordinal int) bool { return observed.Get(ordinal) != nil && observed.Get(ordinal).SetEntry != nil }
 	if roll.DeploysTemplate && !p.TemplateVerified && slices.ContainsFunc(remaining, inConsensusSet) {
-		// A validator whose key is being handed over to this network must not be the first to test the template, so it
-		// waits until another validator has done so. A rollback would not reach its separate StatefulSet, and its
-		// handover cannot be undone.
+		// Skip a validator that waits for its consensus key from another network, until another validator has tested
+		// the template. If the template then failed, the rollback would not cover the waiting validator's separate
+		// StatefulSet, and the move of its key could not be undone.
 		remaining = slices.DeleteFunc(slices.Clone(remaining), func(ordinal int) bool {
 			return IsAwaitingKey(vnet, ordinal) && !inConsensusSet(ordinal) &&
 				!observed.NodeStates.SharesStatefulSet(ordinal) && workload.IsReady(observed.NodeStates.ByOrdinal[ordinal].Pod)

@@ -11,8 +11,8 @@ import (
 )
 
 // BlockedByStalledPod returns the validators in the consensus set whose lost pods an OrderedReady StatefulSet does not
-// recreate, because Rollcall has left a pod with a lower ordinal unready. Rollcall does that if the lower pod's restart
-// or key change has stalled, or if its key has moved to another network.
+// recreate, because Rollcall has left a pod with a lower ordinal unready. Rollcall leaves a pod unready if its restart
+// or key change has stalled (cannot continue without a user), or if its consensus key has moved to another network.
 func BlockedByStalledPod(vnet *v1alpha1.ValidatorNetwork, states *workload.NodeStates) roster.Ordinals {
 	blocked := states.BlockedByOrderedReady()
 	if len(blocked) == 0 {

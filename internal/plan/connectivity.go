@@ -21,13 +21,15 @@ import (
 // it would cut those validators off. This file uses the nodes' peer lists (the mesh) to check that more than two thirds
 // of the voting power stays connected.
 //
-// An unmanaged peer is a peer that is not a node of this network. An external validator is a validator that this
-// network does not manage.
+// An unmanaged peer, which package mesh calls an outside peer, is a peer that is not a node of this network. An
+// external validator is a validator that this network does not manage.
 
 // unknownPeersAdvice is the advice for a restart or a removal that is refused because peer connections are unknown.
 var unknownPeersAdvice = remedy.New("make the RPC method net_info of those nodes reachable, then %s; to check them: %s",
 	remedy.RunCommandAgain, remedy.Doctor())
 
+// dependentsAdvice returns the advice for the named validators, which reach the others only through a node that is to
+// be stopped.
 func dependentsAdvice(names []string) remedy.Advice {
 	return remedy.New("%s of those nodes, then restart them first: %s",
 		remedy.AddPeers.WithText("list the other validators in p2p.persistent_peers"), remedy.Roll(names...))
@@ -113,8 +115,9 @@ func isUnidentified(observed *census.Census, validator census.Validator, stopped
 
 // connectedWithout returns the strongest connected group once some nodes are stopped.
 //
-// If the reported connections alone form a quorum now, it uses only those connections, provided that the quorum remains
-// or that the stop separates validators. Otherwise it assumes that unmanaged peers can reach each other.
+// It prefers the connections that the nodes have reported. Those suffice if they connect a quorum now, and give a clear
+// result: either the quorum remains after the stop, or the stop cuts validators off. In all other cases, the function
+// also assumes that unmanaged peers can reach each other.
 func connectedWithout(observed *census.Census, stopped roster.Ordinals) connectedGroup {
 	before, after := strongestGroup(observed, mesh.ReportedConnectionsOnly, nil), strongestGroup(observed, mesh.ReportedConnectionsOnly, stopped)
 	separated := before.ordinals.Without(observed.NodeStates.Layout.ValidatorsOf(stopped)).Without(after.ordinals)
@@ -126,26 +129,28 @@ func connectedWithout(observed *census.Census, stopped roster.Ordinals) connecte
 }
 
 // staysConnected reports whether more than two thirds of the power stay connected while a batch is down. With an empty
-// batch, it checks the present state. It is true if the connections were not read. That happens only in a preview, and
-// the check is repeated before the restart.
+// batch, it checks the present state. It returns true if the peer lists were not read. They are left unread only for
+// the preview of a plan, and the check is repeated before the restart.
 func staysConnected(observed *census.Census, batch ...census.Validator) bool {
 	return observed.Mesh == nil || connectedWithout(observed, ordinalsOf(batch)).HasQuorum() || control.Disabled("restart-connectivity")
 }
 
-// mayRestartNonSigning is the connectivity check for validators that do not sign. Their restart may be what the
-// chain needs, so it is also allowed if no quorum is connected now. If the chain still produces blocks, the
-// connection data must be incomplete, and the restart must then separate no nodes.
+// mayRestartNonSigning is the connectivity check for validators that do not sign. It allows a restart that leaves a
+// quorum connected. If no quorum is connected even now, there are two cases. On a halted chain the restart is allowed,
+// because it could end the halt. On a running chain the peer lists are evidently incomplete, so the restart is allowed
+// only if it separates no nodes.
 func mayRestartNonSigning(observed *census.Census, batch ...census.Validator) bool {
 	return staysConnected(observed, batch...) ||
 		!staysConnected(observed) && (observed.IsHalted() || !maySeparate(observed, batch))
 }
 
-// maySeparate reports whether some nodes may reach each other only through a batch.
+// maySeparate reports whether stopping a batch could separate other nodes from each other.
 func maySeparate(observed *census.Census, batch []census.Validator) bool {
 	stopped := ordinalsOf(batch)
 	known := knownMesh(observed, stopped)
 	return splitsMesh(known, mesh.OutsideConnected, stopped) || slices.ContainsFunc(batch, func(validator census.Validator) bool {
-		// A peer that knownMesh leaves out may be a validator, so other nodes must report a connection to it.
+		// A peer that knownMesh leaves out could be a validator. The stop is then safe only if a node that keeps
+		// running also reports a connection to that peer.
 		hasOmittedPeers := len(known[validator.Ordinal].Peers) < len(observed.Mesh[validator.Ordinal].Peers)
 		return isUnidentified(observed, validator, stopped) ||
 			hasOmittedPeers && (splitsMesh(observed.Mesh, mesh.ReportedConnectionsOnly, stopped) || isOnlyLinkToPeer(observed.Mesh, validator.Ordinal, stopped))
@@ -178,7 +183,7 @@ func ordinalsOf(batch []census.Validator) (ordinals roster.Ordinals) {
 	return ordinals
 }
 
-// ValidatorsDependingOn returns the signing validators that reach the quorum only through the node relay. They miss
+// ValidatorsDependingOn returns the signing validators that reach the quorum only through the given node. They miss
 // blocks while that node restarts.
 func ValidatorsDependingOn(observed *census.Census, relay census.Validator) roster.Ordinals {
 	if observed.Mesh == nil {
@@ -193,9 +198,9 @@ func ValidatorsDependingOn(observed *census.Census, relay census.Validator) rost
 	})
 }
 
-// moveLeafToFront moves the first leaf to the front of signing. A leaf is a validator that can be stopped, and that
-// relays for no other node. The first restart tests the new pod template, and a faulty template on a relay would also
-// cut off the validators behind it.
+// moveLeafToFront moves the first leaf to the front of a list of signing validators. A leaf is a validator that can be
+// stopped, and that relays votes for no other node. The first restart tests the new pod template, and a faulty template
+// on a relay would also cut off the validators behind it.
 func moveLeafToFront(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, signing []census.Validator) []census.Validator {
 	if observed.Mesh == nil {
 		return signing
@@ -218,6 +223,7 @@ func connectedPrefix(
 	return batch
 }
 
+// errOnlyGateway is the cause of a refused restart that would disconnect this network from the external validators.
 var errOnlyGateway = errors.New("it is the only connection to the external validators")
 
 // disconnectError returns the error for a validator whose restart would leave no quorum connected.
@@ -311,8 +317,8 @@ func CheckRemovalConnectivity(observed *census.Census, leaving roster.Ordinals) 
 			peersUnknown = append(peersUnknown, validator.Ordinal)
 		}
 	}
-	mayRelay := slices.ContainsFunc(leaving, func(ordinal int) bool { return workload.IsReady(observed.NodeStates.ByOrdinal[ordinal].Pod) })
-	if len(peersUnknown) > 0 && mayRelay {
+	anyLeavingIsReady := slices.ContainsFunc(leaving, func(ordinal int) bool { return workload.IsReady(observed.NodeStates.ByOrdinal[ordinal].Pod) })
+	if len(peersUnknown) > 0 && anyLeavingIsReady {
 		return fault.New(fault.Transient, "no pod is stopped, because the peers of %s are unknown",
 			fault.JoinNames(observed.NodeStates.Layout.Names(peersUnknown))).
 			WithAdvice("%s", unknownPeersAdvice)
@@ -326,9 +332,9 @@ func CheckRemovalConnectivity(observed *census.Census, leaving roster.Ordinals) 
 		WithAdvice("%s", dependentsAdvice(names))
 }
 
-// groupAfterRemoval returns the strongest connected group without the leaving nodes. It also returns the leaving
-// nodes that are ready but have not reported their peers. If there are any, all unmanaged peers are ignored,
-// because each could be such a node.
+// groupAfterRemoval returns the strongest connected group without the leaving nodes. It also returns the leaving nodes
+// that are ready but have not reported their peers. If there are any, all unmanaged peers are ignored: without the IDs
+// of those leaving nodes, they cannot be told apart from unmanaged peers.
 func groupAfterRemoval(observed *census.Census, leaving roster.Ordinals) (after connectedGroup, unreported roster.Ordinals) {
 	unreported = slices.DeleteFunc(slices.Clone(leaving), func(ordinal int) bool {
 		_, reported := observed.Mesh[ordinal]

@@ -11,8 +11,8 @@ import (
 // CosmovisorAdvice asks the user to check for the new binary, because Rollcall cannot read Cosmovisor's directory.
 const CosmovisorAdvice = "make sure that Cosmovisor has the new binary on every node"
 
-// UnconfirmedCosmovisorWarning is the warning for an upgrade without a new image, if DAEMON_NAME is the only sign of
-// Cosmovisor.
+// UnconfirmedCosmovisorWarning is the warning for an upgrade without a new image, if only the environment variable
+// DAEMON_NAME indicates that the nodes run Cosmovisor.
 const UnconfirmedCosmovisorWarning = "the upgrade has no new image, and only DAEMON_NAME suggests that Cosmovisor runs; if it does, set spec.workload.cosmovisor to true; otherwise specify the image, or the nodes stay halted"
 
 // CosmovisorWarnings returns the warning that a new image may not replace the binary that Cosmovisor runs. Charts often

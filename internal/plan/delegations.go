@@ -19,10 +19,12 @@ type Delegation struct {
 	Amount    string `json:"amount"` // with its denomination
 }
 
-// LeavingWithDelegators returns the validators outside desired whose removal affects delegators. It omits tombstoned
-// validators, whose delegators have already stopped earning rewards.
+// LeavingWithDelegators returns the validators that must be removed to reach the desired validators, and whose removal
+// affects delegators. It omits tombstoned validators, whose delegators have already stopped earning rewards.
 func LeavingWithDelegators(observed *census.Census, desired roster.Ordinals) []census.Validator {
-	return slices.DeleteFunc(LeavingValidators(observed, desired), func(validator census.Validator) bool { return validator.StakingRecord.Status == chain.Tombstoned })
+	return slices.DeleteFunc(LeavingValidators(observed, desired), func(validator census.Validator) bool {
+		return validator.StakingRecord.Status == chain.Tombstoned
+	})
 }
 
 // CheckDelegationsProtected returns an error if spec.safety.protectDelegations is set, and scaling to the desired
@@ -31,14 +33,14 @@ func CheckDelegationsProtected(vnet *v1alpha1.ValidatorNetwork, observed *census
 	if !vnet.Spec.Safety.ProtectDelegations || confirmed || control.Disabled("protect-delegations") {
 		return nil
 	}
-	var titles []string
+	var displayNames []string
 	for _, validator := range LeavingWithDelegators(observed, desired) {
-		titles = append(titles, observed.DisplayName(validator.Ordinal))
+		displayNames = append(displayNames, observed.DisplayName(validator.Ordinal))
 	}
-	if titles == nil {
+	if displayNames == nil {
 		return nil
 	}
-	return fault.New(fault.Refused, "spec.safety.protectDelegations prevents the removal of %s", fault.JoinNames(titles)).
+	return fault.New(fault.Refused, "spec.safety.protectDelegations prevents the removal of %s", fault.JoinNames(displayNames)).
 		Because("delegations stay with a removed validator, and earn no rewards").
 		WithAdvice("notify the delegators, then %s (in a workflow: -p abandonDelegations=true)",
 			remedy.SetParameterTask(operation.ParamAbandonDelegations, "run the command again with --abandon-delegations"))

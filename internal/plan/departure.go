@@ -14,19 +14,20 @@ import (
 )
 
 // Departure decides which validators may be unstaked together, so that the chain keeps its quorum. If the active set is
-// full, a waiting validator enters for each validator that leaves. That successor may not sign, so it counts against
-// the quorum.
+// full, a waiting validator enters for each validator that leaves. That successor might not sign, so its power counts
+// toward the total power, but not toward the signing power.
 type Departure struct {
 	observed        *census.Census
-	faultBudget     int // how many more validators may fail meanwhile
+	faultBudget     int // how many additional validator failures the chain must tolerate during the removal
 	power           quorum.Power
 	leaving         []census.Validator
 	remainingPowers []int64           // of the validators that stay in the consensus set
 	successors      []chain.SetMember // the waiting validators, the strongest first
 }
 
-// NewDeparture returns the Departure of the given validators, in that order. Call census.Collector.ReadWaitingValidators first, so
-// that it accounts for the waiting validators that would take their places.
+// NewDeparture returns a Departure in which the given validators leave in the given order. Call
+// census.Collector.ReadWaitingValidators first, so that the Departure accounts for the waiting validators that would
+// take their places.
 func NewDeparture(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, leaving []census.Validator) Departure {
 	return Departure{
 		observed:        observed,
@@ -47,7 +48,7 @@ func (d Departure) afterJoining(power quorum.Power, joined []int64) Departure {
 	return d
 }
 
-// NextBatchSize returns how many of the first leaving validators may be unstaked now.
+// NextBatchSize returns how many validators, counted from the start of d.leaving, can be unstaked safely now.
 func (d Departure) NextBatchSize() int {
 	return d.power.UnstakeBatchSize(Powers(d.observed, d.leaving), d.remainingPowers, powersOf(d.successors), d.faultBudget)
 }
@@ -63,7 +64,7 @@ func (d Departure) After(count int) Departure {
 	return d
 }
 
-// RefusalError returns the error that explains, with the voting powers, why the first validator may not leave.
+// RefusalError returns the error that explains, with the voting powers, why the next validator must not leave.
 func (d Departure) RefusalError() error {
 	observed, power, validator := d.observed, d.power, d.leaving[0]
 	action := fmt.Sprintf("unstaking %s (power %d)", observed.DisplayName(validator.Ordinal), validator.Power())
@@ -78,7 +79,8 @@ func (d Departure) RefusalError() error {
 	if d.faultBudget > 0 {
 		condition = fmt.Sprintf("if %d of the %d remaining validators then failed,", d.faultBudget, len(d.remainingPowers))
 		advice = remedy.New("%s, %s, or %s",
-			remedy.FixNode.WithText("fix the validators that are not signing"), remedy.ChooseCount.WithText("keep more validators"), remedy.SetFieldTask("lower", "spec.safety.faultBudget"))
+			remedy.FixNode.WithText("fix the validators that are not signing"), remedy.ChooseCount.WithText("keep more validators"),
+			remedy.SetFieldTask("lower", "spec.safety.faultBudget"))
 	}
 	if validator.SetEntry != nil && len(d.successors) > 0 {
 		next := d.successors[0]
@@ -91,6 +93,7 @@ func (d Departure) RefusalError() error {
 		action, power.Total, power.Live, condition, d.After(1).power.Total, nonSigningNames(observed)).WithAdvice("%s", advice)
 }
 
+// title returns the name of a waiting validator for a message.
 func (d Departure) title(m chain.SetMember) string {
 	if i := slices.IndexFunc(d.observed.Validators, func(validator census.Validator) bool { return validator.Identity.Address == m.Address }); i >= 0 {
 		return d.observed.DisplayName(d.observed.Validators[i].Ordinal)

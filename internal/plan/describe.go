@@ -85,7 +85,7 @@ func (p *Plan) describeChangeCount() string { return CountNoun(len(p.Changes), p
 // nodeNoun returns "validator" if the plan changes only the validators' primary nodes. It returns "node" if the plan
 // also changes a non-validator node, or an additional node that shares a validator's remote signer.
 func (p *Plan) nodeNoun() string {
-	if slices.ContainsFunc(p.Changes, func(auth Change) bool { return roster.IsAuxiliary(auth.Ordinal) }) {
+	if slices.ContainsFunc(p.Changes, func(change Change) bool { return roster.IsAuxiliary(change.Ordinal) }) {
 		return "node"
 	}
 	return "validator"

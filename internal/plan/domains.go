@@ -20,8 +20,9 @@ type DomainForecast struct {
 	Verdict string `json:"verdict"`
 }
 
-// AddDomainForecasts adds a DomainForecast to the plan for each kind of failure domain. after is the consensus set once
-// the plan is complete. A kind is omitted if no validator's domain of that kind is known.
+// AddDomainForecasts adds a DomainForecast to the plan for each kind of failure domain. The parameter after has the
+// validators and their locations once the plan is complete. A kind is omitted if nothing is known about it, such as the
+// zones in a cluster without zone labels.
 func (p *Plan) AddDomainForecasts(after domains.Placement) {
 	for _, distribution := range after.Distributions() {
 		if !distribution.HasKnownDomains() {

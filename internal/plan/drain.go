@@ -47,11 +47,11 @@ func allowedEvictions(budget pdb.Budget, validators int) int {
 }
 
 // DrainBlocker returns why the given PodDisruptionBudgets must not be open (allow evictions) at the same time; empty if
-// they may. An eviction checks only a count in its own pod's budget, so each open budget is assumed to lose its
-// strongest validators simultaneously.
+// that is safe. Kubernetes checks each budget separately, and counts pods, not voting power. So the function assumes
+// the worst case: the strongest validators of all open budgets are evicted simultaneously.
 //
-// The pods in latest may be newer than the pods in observed. The text contains nothing that changes from block to
-// block, because the caller writes every new text into the budget.
+// The parameter latest has the pods as they were last read, which can be later than observed. The returned text
+// contains nothing that changes from block to block, because the caller updates the budget whenever the text changes.
 func DrainBlocker(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, latest *workload.NodeStates, open ...pdb.Budget) string {
 	if reason := globalDrainBlocker(vnet, observed, latest); reason != "" {
 		return reason
@@ -103,6 +103,7 @@ func globalDrainBlocker(vnet *v1alpha1.ValidatorNetwork, observed *census.Census
 	if unknown := latest.UnreadableNodes(); len(unknown) > 0 {
 		return fmt.Sprintf("cluster %s cannot be read, and its budgets may be open", latest.ByOrdinal[unknown[0]].Cluster)
 	}
+	// A transition is a node's unfinished restart, key change or data replacement.
 	if pending := network.NodesInBlockingTransition(vnet); len(pending) > 0 {
 		return fmt.Sprintf("%s has a pending %s", observed.DisplayName(pending[0]), strings.ToLower(string(network.TransitionOf(vnet, pending[0]).Kind)))
 	}
@@ -117,15 +118,16 @@ func globalDrainBlocker(vnet *v1alpha1.ValidatorNetwork, observed *census.Census
 		if observed.IsDownButCovered(node) {
 			return fmt.Sprintf("%s is not ready and synced, so its signer has fewer nodes", observed.DisplayName(node.Ordinal))
 		}
-		if node.SetEntry != nil && (!IsAvailable(observed, node) || !observed.HasSignedSinceStart(node.Identity.Address, workload.StartedAt(node.Pod), requiredBlocks)) {
+		if node.SetEntry != nil &&
+			(!IsAvailable(observed, node) || !observed.HasSignedSinceStart(node.Identity.Address, workload.StartedAt(node.Pod), requiredBlocks)) {
 			return fmt.Sprintf("%s has not signed %s since its pod started", observed.DisplayName(node.Ordinal), CountNoun(requiredBlocks, "block"))
 		}
 	}
 	return ""
 }
 
-// coveredMembers returns the members of the consensus set whose pods the budget covers, the strongest
-// first, and all validators whose pods it covers.
+// coveredMembers returns the chain nodes whose pods a budget selects. pods has all of them. members has those in the
+// consensus set, sorted by descending voting power.
 func coveredMembers(budget pdb.Budget, observed *census.Census, latest *workload.NodeStates) (members, pods []census.Validator) {
 	for _, validator := range observed.AllNodes() {
 		pod := latest.ByOrdinal[validator.Ordinal].Pod
@@ -137,7 +139,7 @@ func coveredMembers(budget pdb.Budget, observed *census.Census, latest *workload
 			}
 		}
 	}
-	slices.SortStableFunc(members, func(a, budget census.Validator) int { return cmp.Compare(budget.Power(), a.Power()) })
+	slices.SortStableFunc(members, func(a, b census.Validator) int { return cmp.Compare(b.Power(), a.Power()) })
 	return members, pods
 }
 
@@ -153,7 +155,8 @@ func keyChangeBlocker(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, 
 }
 
 // revisionChangeBlocker returns a reason if one of the members would come back from an eviction with another revision;
-// otherwise "". That revision is an older revision below a partition, or an untested template under OnDelete.
+// otherwise "". A StatefulSet with a partition can recreate the pod from an older revision, and a StatefulSet with the
+// OnDelete strategy can recreate it from an untested template.
 func revisionChangeBlocker(observed *census.Census, latest *workload.NodeStates, members []census.Validator) string {
 	for _, validator := range members {
 		switch state := latest.ByOrdinal[validator.Ordinal]; {

@@ -22,7 +22,7 @@ const (
 )
 
 // connectivityBlocker returns why concurrent evictions could leave no quorum connected; empty if they cannot. Each
-// element of evictions lists the validators that one eviction could hit.
+// element of evictions stands for one allowed eviction, and lists the validators whose pod it could remove.
 func connectivityBlocker(observed *census.Census, evictions [][]census.Validator) string {
 	if len(evictions) == 0 {
 		return ""
@@ -34,8 +34,8 @@ func connectivityBlocker(observed *census.Census, evictions [][]census.Validator
 		}
 		candidateLists := stack[len(stack)-1]
 		stack = stack[:len(stack)-1]
-		// If a quorum stays connected without all candidates, it does so without any subset. Otherwise split the
-		// longest list, and check each half.
+		// If a quorum stays connected even when all candidates are evicted, every smaller set of evictions is safe too.
+		// Otherwise split the longest list, and check each half.
 		candidates := slices.Concat(candidateLists...)
 		if staysConnected(observed, candidates...) {
 			continue

@@ -18,7 +18,7 @@ import (
 // that reach the chain only through a follower miss blocks while it is down, so its restart counts as a restart of
 // those validators.
 
-// redialTime is how long validators may take to connect to a sentry that has returned.
+// redialTime is how long validators may take to connect to a sentry after its restart.
 const redialTime = 30 * time.Second
 
 // RunningFollowers returns the followers whose pods Rollcall can restart.
@@ -43,7 +43,8 @@ func RequireValidFollower(vnet *v1alpha1.ValidatorNetwork, observed *census.Cens
 // nextFollower selects the next follower to restart, once no validator is left to restart. Followers restart one at a
 // time. Failed followers go first, and the followers on which validators depend go last.
 //
-// If no follower may restart yet, waitFor describes what to wait for, or refusal is the error.
+// If no follower can restart safely yet, the batch is empty. Either waitFor then describes what to wait for, or refusal
+// explains why the restart is refused.
 func nextFollower(
 	vnet *v1alpha1.ValidatorNetwork, observed *census.Census, remaining roster.Ordinals,
 ) (batch []census.Validator, waitFor string, refusal error) {
@@ -96,7 +97,8 @@ func checkLastSentry(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, s
 	return "", nil
 }
 
-// pausesChain reports whether a node is a follower through which alone a quorum of signing validators is connected.
+// pausesChain reports whether a node is a follower whose restart would stop block production, because the signing
+// validators form a quorum only through that follower.
 func pausesChain(observed *census.Census, node census.Validator) bool {
 	return node.IsFollower() && !observed.IsHalted() &&
 		staysConnected(observed) && !staysConnected(observed, node)
@@ -122,9 +124,9 @@ func CheckFollowerCanStayDown(observed *census.Census, node census.Validator) er
 		Because("no other connection to the chain is known").WithAdvice("%s", addSentryAdvice(observed, dependents))
 }
 
-// meshWithoutUnreachableSentries returns the connections on which the restart of a follower may rely. A follower that
-// runs but is unreachable has no known ID, so any unknown peer of a validator may be that follower. If there is such a
-// follower, the validators' unknown peers are left out.
+// meshWithoutUnreachableSentries returns the connections on which the restart of a follower may rely. If a follower
+// runs but does not answer RPC requests, its node ID is unknown. Any unidentified peer of a validator could then be
+// that follower, so the validators' unidentified peers are left out.
 func meshWithoutUnreachableSentries(observed *census.Census) mesh.Mesh {
 	isUnreachable := func(validator census.Validator) bool {
 		_, reported := observed.Mesh[validator.Ordinal]
@@ -151,7 +153,8 @@ func (r *RollingRestart) WithCurrentOrdinals(order roster.Layout) *RollingRestar
 	updated := *r
 	updated.Ordinals = slices.Clone(roster.WithoutFollowers(r.Ordinals))
 	for _, ordinal := range order.Followers() {
-		// A plan that was too long for the status was recorded without names. Its ordinals are then used as they are.
+		// If the plan was too long for the status, it was recorded without the names. In that case, use the recorded
+		// ordinals.
 		if slices.Contains(r.Followers, order.Name(ordinal)) || len(r.Followers) == 0 && r.Ordinals.Has(ordinal) {
 			updated.Ordinals = append(updated.Ordinals, ordinal)
 		}

@@ -13,8 +13,8 @@ import (
 // This file estimates how long a validator is down during a restart, and chooses the termination grace period for its
 // pod.
 
-// usualGracePeriod is at least as long as Kubernetes' default grace period, and the period in the manifests that
-// Rollcall generates. A pod with a longer period is assumed to need that time.
+// usualGracePeriod is the longest grace period that counts as ordinary. It covers both Kubernetes' default and the
+// value in the manifests that Rollcall generates. A pod with a longer period is assumed to need that time.
 const usualGracePeriod = time.Minute
 
 // RestartTime is how long a validator does not sign during a restart, if its node stops promptly.
@@ -41,15 +41,15 @@ func StopsSlowly(pod *corev1.Pod) bool {
 		hooks != nil && hooks.PreStop != nil || workload.DeploymentOf(pod) != ""
 }
 
-// NeedsFullGracePeriod reports whether a pod seems to need its whole grace period, and spec.safety.restartSeconds
-// does not state otherwise.
+// NeedsFullGracePeriod reports whether a pod seems to need its whole grace period, and the user has not specified the
+// duration of a restart in spec.safety.restartSeconds.
 func NeedsFullGracePeriod(vnet *v1alpha1.ValidatorNetwork, pod *corev1.Pod) bool {
 	return StopsSlowly(pod) && vnet.Spec.Safety.RestartSeconds == 0
 }
 
 // RestartGracePeriod returns the grace period for deleting a validator's pod. untilJail is the downtime after which the
 // validator is jailed. Unless NeedsFullGracePeriod is true, the period is shortened so that the stop and the restart
-// fit into half of that time.
+// fit into half of untilJail.
 func RestartGracePeriod(vnet *v1alpha1.ValidatorNetwork, pod *corev1.Pod, untilJail time.Duration) time.Duration {
 	specified := PodGracePeriod(pod)
 	switch {

@@ -45,8 +45,8 @@ func HaltVariable(vnet *v1alpha1.ValidatorNetwork) string {
 	return strings.TrimSpace(vnet.Spec.Chain.Options[chain.HaltVariableOption])
 }
 
-// ReplacesHaltVariable reports whether the spec now specifies another variable than the variable previous, which
-// Rollcall has set earlier.
+// ReplacesHaltVariable reports whether the spec now names a different environment variable for the halt height.
+// previous is the variable that Rollcall has set earlier, or empty.
 func ReplacesHaltVariable(vnet *v1alpha1.ValidatorNetwork, previous string) bool {
 	return previous != "" && HaltVariable(vnet) != "" && HaltVariable(vnet) != previous
 }
@@ -55,12 +55,12 @@ func ReplacesHaltVariable(vnet *v1alpha1.ValidatorNetwork, previous string) bool
 // spec.upgrades.
 type HaltHeightChange struct {
 	Height int64 // 0 removes the setting
-	// AbandonedHeight is a halt height of spec.upgrades that is too near to be set on every node in time, or 0. The
-	// change then removes the height from all nodes, because the nodes without it would execute that block with the
-	// previous binary.
+	// AbandonedHeight is normally 0. It is the halt height from spec.upgrades if too few blocks are left to set that
+	// height on every node. The change then removes the height from all nodes. Otherwise some nodes would halt, while
+	// the others executed that block with the previous binary.
 	AbandonedHeight int64
-	// TemplatesToEdit and PodsToRestart are the nodes whose pod template or pod has another halt height. PodsToRestart
-	// includes nodes that ignore the setting.
+	// TemplatesToEdit are the nodes whose pod template has a halt height other than Height. PodsToRestart are the nodes
+	// whose pod has such a height, or has the right height but ignores it.
 	TemplatesToEdit, PodsToRestart roster.Ordinals
 	// Variables has, by ordinal, the environment variable to set in each of TemplatesToEdit that does not use the
 	// rollcall-node wrapper. The checks before the rolling restart fill it in.
@@ -70,15 +70,15 @@ type HaltHeightChange struct {
 // Empty reports whether all nodes have the right halt height.
 func (h HaltHeightChange) Empty() bool { return len(h.TemplatesToEdit)+len(h.PodsToRestart) == 0 }
 
-// IsRemoval reports whether the change removes a halt height. Without it, nodes would stop at a height at which no
-// upgrade takes place.
+// IsRemoval reports whether the change removes a halt height. Without the removal, nodes would stop at a height at
+// which no upgrade takes place.
 func (h HaltHeightChange) IsRemoval() bool {
 	return h.Height == 0 && !h.Empty() && !control.Disabled("halt-height-removal")
 }
 
-// IsUrgent reports whether the change must proceed even if another node's restart has stalled. That applies to a
-// removal. It also applies if all validators have the halt height, but their sentries would pass it with the
-// previous binary.
+// IsUrgent reports whether the change must proceed even if another node's restart has failed and waits for a user. A
+// removal is urgent. So is a change that only followers (nodes without a stake, such as sentries) still lack, because
+// they would pass the height with the previous binary. Followers come last in PodsToRestart.
 func (h HaltHeightChange) IsUrgent() bool {
 	return h.IsRemoval() ||
 		h.Height > 0 && len(h.PodsToRestart) > 0 && roster.IsFollower(h.PodsToRestart[0])
@@ -101,7 +101,8 @@ func PendingHaltHeight(vnet *v1alpha1.ValidatorNetwork, observed *census.Census,
 	// Set the height only while there is time to restart every node, so that it can still be removed after a failure.
 	// If too few blocks are left for either setting or removing the height everywhere, choose the option with fewer
 	// restarts.
-	blocksLeft, podsWithoutHeight, podsWithHeight := height-observed.Height, len(setting.PodsToRestart), len(removal.PodsToRestart.Without(setting.PodsToRestart))
+	blocksLeft := height - observed.Height
+	podsWithoutHeight, podsWithHeight := len(setting.PodsToRestart), len(removal.PodsToRestart.Without(setting.PodsToRestart))
 	// A follower (a node without a stake) that lacks the height is no reason to abandon the upgrade, unless the
 	// quorum is connected only through it.
 	if roster.IsFollower(setting.PodsToRestart[0]) && len(NeededForQuorum(observed, setting.PodsToRestart)) == 0 {
@@ -137,8 +138,8 @@ func haltHeightChangeTo(vnet *v1alpha1.ValidatorNetwork, observed *census.Census
 		if state.TemplateImage != "" && (needsChange(state.HaltHeight) || otherVariable) {
 			change.TemplatesToEdit = append(change.TemplatesToEdit, ordinal)
 		}
-		// Skip a validator whose restart has stalled: it needs a user, and the removal from the others cannot
-		// wait.
+		// When the height is removed, skip a validator whose earlier restart has failed and waits for a user. The
+		// removal from the other nodes cannot wait for that user.
 		if pending := network.TransitionOf(vnet, ordinal); height == 0 && pending != nil && pending.Stalled != "" {
 			continue
 		}
@@ -165,7 +166,7 @@ func upgradeStartedAt(vnet *v1alpha1.ValidatorNetwork, height int64) bool {
 	})
 }
 
-// CheckNotTooLate returns an error if the change has an AbandonedHeight.
+// CheckNotTooLate returns an error if too few blocks are left to set the halt height on every node.
 func (h HaltHeightChange) CheckNotTooLate(vnet *v1alpha1.ValidatorNetwork, observed *census.Census) error {
 	if h.AbandonedHeight == 0 {
 		return nil

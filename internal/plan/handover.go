@@ -27,9 +27,9 @@ const UnsignedBlocksBeforeHandover = 20
 // signerStartBlocks is the number of blocks that a new signer may take to start, sync and vote.
 const signerStartBlocks = 10
 
-// MaxLateSignatureBlocks is how many blocks after the previous signer was seen to stop its last signature may still
-// appear. The delay arises because commits are read only up to the block before the head, and the queried node may be
-// behind.
+// MaxLateSignatureBlocks is the number of blocks in which a signature of the previous signer can still appear, after
+// Rollcall has seen that signer stop. The delay arises because commits are read only up to the block before the head,
+// and the queried node may be behind.
 const MaxLateSignatureBlocks = 2
 
 // The sides of a handover between two networks: the key moves into this network, or out of it.
@@ -43,7 +43,8 @@ const (
 type KeyHandover struct {
 	Ordinal int `json:"ordinal"`
 	// MinSigningHeight is the lowest height at which the new signer may sign. It is above all signatures of the
-	// previous signer. It is 0 until the key has not signed for UnsignedBlocksBeforeHandover blocks.
+	// previous signer. It is 0 at first, and is set after UnsignedBlocksBeforeHandover blocks without a signature of
+	// the key.
 	MinSigningHeight int64 `json:"floor,omitempty"`
 	// Side is SideIn or SideOut for a handover between networks; empty if the key stays in this network.
 	Side string `json:"side,omitempty"`
@@ -68,7 +69,7 @@ type PreviousSigner struct {
 // jailed. That check is skipped for a validator that has already stopped signing.
 func MakeHandover(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, handover KeyHandover, previous PreviousSigner) (*Plan, error) {
 	validator := observed.Get(handover.Ordinal)
-	// A handover that has stalled is continued even if its validator was jailed since.
+	// An unfinished handover is continued even if its validator was jailed meanwhile.
 	pending := network.TransitionOf(vnet, handover.Ordinal)
 	hasBegun := pending != nil && pending.Kind == v1alpha1.TransitionHandover
 	if validator == nil ||
@@ -78,8 +79,8 @@ func MakeHandover(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, hand
 				remedy.StartSigner.WithText("start the new signer"), remedy.Roll(observed.NodeStates.Layout.Name(handover.Ordinal)))
 	}
 	duringHandover, isSigning := observed.Power, handover.MinSigningHeight == 0 && observed.CountsAsLive(validator.Identity.Address)
-	// Check the downtime only for a validator that still signs. If the user has just stopped the signer, its last votes
-	// are still in recent commits, and they do not count.
+	// Check the downtime if the validator signs reliably. Also check it if the validator has only signed some recent
+	// commits, unless the user has confirmed that the signer is stopped: those signatures are then its last.
 	if isSigning ||
 		handover.MinSigningHeight == 0 && !previous.IsStopped && observed.OutageWouldCostSignatures(*validator) {
 		if err := checkDowntime(vnet, observed, validator, previous.MissableBlocks, handoverBlocks(vnet, observed), "a handover"); err != nil {
@@ -109,8 +110,9 @@ func MakeHandover(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, hand
 	return p, nil
 }
 
-// handoverBlocks is how many blocks a validator misses in a handover. The node's startup time adds to the wait, because
-// a node loads its data only once it has its signer.
+// handoverBlocks is how many blocks a validator misses in a handover. That is the wait of UnsignedBlocksBeforeHandover
+// blocks plus the node's startup time. The two cannot overlap, because a node loads its data only after its signer has
+// connected.
 func handoverBlocks(vnet *v1alpha1.ValidatorNetwork, observed *census.Census) int64 {
 	start := int64(max(signerStartBlocks, census.RequiredSignedBlocks(vnet)))
 	if observed.BlockInterval > 0 {
@@ -120,8 +122,8 @@ func handoverBlocks(vnet *v1alpha1.ValidatorNetwork, observed *census.Census) in
 }
 
 // CheckIncomingHandoverDowntime returns an error if this network's nodes start so slowly that a validator handed over
-// to this network would be jailed. The source network cannot check that. missableBlocks is how many blocks the
-// validator may miss; it is negative if the chain does not jail.
+// to this network would be jailed. The network that gives the key away cannot check that. missableBlocks is how many
+// blocks the validator may miss; it is negative if the chain does not jail.
 func CheckIncomingHandoverDowntime(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, ordinal int, missableBlocks int64) error {
 	if downtimeBlocks := handoverBlocks(vnet, observed); missableBlocks >= 0 && missableBlocks < downtimeBlocks {
 		return fault.New(fault.Refused, "%s would be jailed: it may miss %d more blocks, and a handover into this network takes at least %d",
@@ -132,8 +134,8 @@ func CheckIncomingHandoverDowntime(vnet *v1alpha1.ValidatorNetwork, observed *ce
 	return nil
 }
 
-// MakeIncomingHandover plans the receiving side of a handover between networks. The node first runs without the key, and
-// gets it once the source network has released it.
+// MakeIncomingHandover plans the receiving side of a handover between networks. The node first runs without the key,
+// and gets the key once the other network has stopped signing with it.
 func MakeIncomingHandover(order roster.Layout, handover KeyHandover, id chain.Identity, desired, running int) *Plan {
 	action := "none: runs without the key"
 	if handover.MinSigningHeight > 0 {
@@ -170,7 +172,8 @@ func checkDowntime(
 		return fault.New(fault.Refused, "%s would be jailed: it may miss %d more blocks, and %s takes at least %d",
 			observed.DisplayName(validator.Ordinal), missableBlocks, activity, downtimeBlocks).
 			WithAdvice("%s, then %s; if the chain never allows that many missed blocks, replace the validator: %s",
-				remedy.Wait.WithText("wait until it has signed more blocks"), remedy.RunAgain, remedy.Replace(observed.NodeStates.Layout.Name(validator.Ordinal)))
+				remedy.Wait.WithText("wait until it has signed more blocks"), remedy.RunAgain,
+				remedy.Replace(observed.NodeStates.Layout.Name(validator.Ordinal)))
 	}
 	return nil
 }

@@ -12,8 +12,9 @@ import (
 // minLockTTL is long enough for the lock to survive a few failed renewals.
 const minLockTTL = 20 * time.Second
 
-// LockTTLBeforeJail returns a lock TTL, in seconds, that is short enough for a takeover before a stopped validator is
-// jailed after untilJail. It returns 0 if the network's own TTL is short enough.
+// LockTTLBeforeJail returns a lock TTL, in seconds, with which another run can take over from a crashed run before a
+// stopped validator is jailed. untilJail is the downtime after which the chain jails the validator. It returns 0 if the
+// network's own TTL is short enough.
 //
 // The TTL is a third of untilJail. A takeover needs about 1.5 TTLs, which leaves half of the time for the restart.
 func LockTTLBeforeJail(vnet *v1alpha1.ValidatorNetwork, untilJail time.Duration) int32 {
@@ -23,8 +24,8 @@ func LockTTLBeforeJail(vnet *v1alpha1.ValidatorNetwork, untilJail time.Duration)
 	return 0
 }
 
-// LockTTL returns the TTL with which a run renews the lock: that of the network, unless the run's
-// recorded plan has a shorter one.
+// LockTTL returns the TTL with which a run renews the lock. That is spec.lock.ttlSeconds, unless the run's recorded
+// plan specifies a shorter TTL.
 func LockTTL(vnet *v1alpha1.ValidatorNetwork, runUID string) time.Duration {
 	seconds := vnet.Spec.Lock.TTLSeconds
 	if op := vnet.Status.LastOperation; op != nil && op.Run.UID == runUID && op.Phase == v1alpha1.OperationRunning {

@@ -12,9 +12,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// A network's desired count selects the first validators in a fixed order. Before the first operation has recorded
-// status.members, that order may not match who has a stake on the chain. This file detects such a mismatch before it
-// moves any stake.
+// A network's desired count selects the first validators in a fixed order. Until the first operation has recorded the
+// selected validators in status.members, they can differ from the validators that have a stake on the chain. This file
+// detects such a mismatch before an operation stakes or unstakes the wrong validator.
 
 // StakedValidators returns the validators that have a stake or are in the consensus set, except those in spec.retired. A
 // tombstoned validator does not count as staked, because its staking record remains after it has left.
@@ -38,7 +38,8 @@ func CheckOrderMatchesChain(observed *census.Census) *fault.Error {
 		return nil
 	}
 	lastStaked := staked[len(staked)-1]
-	unstaked := slices.DeleteFunc(order.ListedValidators().Union(observed.NodeStates.ExpectedValidators()).LowerThan(lastStaked).Without(staked), func(ordinal int) bool {
+	beforeLastStaked := order.ListedValidators().Union(observed.NodeStates.ExpectedValidators()).LowerThan(lastStaked)
+	unstaked := slices.DeleteFunc(beforeLastStaked.Without(staked), func(ordinal int) bool {
 		validator := observed.Get(ordinal)
 		return order.IsRetired(ordinal) || validator != nil && validator.StakingRecord.Status == chain.Tombstoned
 	})
@@ -56,8 +57,8 @@ func CheckOrderMatchesChain(observed *census.Census) *fault.Error {
 }
 
 // CheckFirstPlan returns an error if a network's first operation, before status.members is recorded, would move a
-// validator's stake by accident. countIsExplicit is true if the user gave the count as a parameter. The argument order
-// must already list as retired the validators that the operation removes by name.
+// validator's stake by accident. countIsExplicit is true if the user gave the count as a parameter. If the operation
+// removes validators by name, the given layout must already mark them as retired.
 func CheckFirstPlan(observed *census.Census, order roster.Layout, desired roster.Ordinals, countIsExplicit bool) error {
 	if order.HasMembers() {
 		return nil

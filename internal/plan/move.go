@@ -14,7 +14,8 @@ import (
 // can only be checked after the old node has stopped.
 func MakeMove(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, handover KeyHandover, previous PreviousSigner) (*Plan, error) {
 	validator, duringMove := observed.Get(handover.Ordinal), observed.Power
-	if changesCluster := observed.NodeStates.Layout.Cluster(handover.Ordinal) != handover.ToCluster; changesCluster && observed.OutageWouldCostSignatures(*validator) {
+	changesCluster := observed.NodeStates.Layout.Cluster(handover.Ordinal) != handover.ToCluster
+	if changesCluster && observed.OutageWouldCostSignatures(*validator) {
 		if err := checkDowntime(vnet, observed, validator, previous.MissableBlocks, handoverBlocks(vnet, observed), "a move"); err != nil {
 			return nil, err
 		}
@@ -45,8 +46,8 @@ func CheckMovePlacement(vnet *v1alpha1.ValidatorNetwork, before, after *census.C
 	return SetChange{Network: vnet, Census: before}.checkSurvival(after.PlacementIgnoringMissedVotes(), remedy.Text("choose another cluster"))
 }
 
-// canResumeMove reports whether a stalled move to another cluster can continue: the user has put the key into the new
-// Secret, and no process signs with that key.
+// canResumeMove reports whether a move to another cluster, which has stopped to wait for a user, can continue. It can
+// once the user has put the key into the Secret in the new cluster, and no process signs with that key.
 func canResumeMove(observed *census.Census, validator *census.Validator) bool {
 	return validator.KeySupplied && !observed.SignedRecently(validator.Identity.Address)
 }

@@ -45,9 +45,9 @@ func (p *Pause) write(w io.Writer) {
 		p.Duration, strings.Join(p.Validators, ", "))
 }
 
-// NeededForQuorum returns those of the given validators that sign, and without which the others have no quorum even if
-// all of them sign. If the peer connections were read, it also returns each given follower (a non-validator node) that
-// is the quorum's only connection.
+// NeededForQuorum returns the given nodes whose restart would pause the chain. A signing validator is such a node if
+// all other validators together have no quorum. A follower (a non-validator node) is such a node if the validators form
+// a quorum only through it; that is detected only if the peer connections were read.
 func NeededForQuorum(observed *census.Census, ordinals roster.Ordinals) (found []census.Validator) {
 	for _, node := range observed.AllNodes() {
 		if ordinals.Has(node.Ordinal) &&
@@ -83,8 +83,8 @@ func pauseRefusal(observed *census.Census, validator census.Validator) *fault.Er
 		&pauseError{validator.Ordinal, observed.DisplayName(validator.Ordinal)})
 }
 
-// RequireNoPause returns an error if restarting any of the given nodes would pause the chain. The error's advice
-// suggests command, which accepts the pause.
+// RequireNoPause returns an error if restarting any of the given nodes would pause the chain. The error advises the
+// user to run the given command, which should include --allow-pause.
 func RequireNoPause(observed *census.Census, ordinals roster.Ordinals, command remedy.Command) error {
 	needed := NeededForQuorum(observed, ordinals)
 	if len(needed) == 0 {
@@ -118,7 +118,8 @@ func (r RollingRestart) commandAllowingPause(observed *census.Census, remaining 
 	values := operation.Values{operation.ParamAllowPause: "true", operation.ParamNoRollback: strconv.FormatBool(r.NoRollback)}
 	for _, validator := range observed.AllNodes() {
 		if validator.Pod != nil && !remaining.Has(validator.Ordinal) &&
-			(observed.NodeStates.ByOrdinal[validator.Ordinal].IsOutdated || !r.DeploysTemplate) { // without a list of names, the command could also restart this node
+			(observed.NodeStates.ByOrdinal[validator.Ordinal].IsOutdated || !r.DeploysTemplate) {
+			// Without a list of names, the command could also restart this node.
 			values[operation.ParamNames] = strings.Join(observed.NodeStates.Layout.Names(remaining), ",")
 			break
 		}

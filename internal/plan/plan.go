@@ -6,7 +6,8 @@
 // verified. The state can change at any time, so the workflow steps plan again before every batch.
 //
 // An ordinal is the number that identifies a node within its network. "The set" is CometBFT's validator set. Live power
-// is the voting power that signs blocks.
+// is the voting power that signs blocks. A node is a chain node, unless it is called a Kubernetes node. The desired
+// validators are the validators that the network should have.
 package plan
 
 import (
@@ -83,14 +84,16 @@ type Plan struct {
 	NewKeyAddress string `json:"key,omitempty"`
 	// Interval is the average time between blocks, which determines how long the operation waits.
 	Interval string `json:"blockInterval"`
-	// TrialSeconds is how long the first restarted validator must stay ready before a rolling restart continues.
+	// TrialSeconds is how long the first restarted validator must stay ready, as a test of its new pod, before a
+	// rolling restart continues.
 	TrialSeconds int32 `json:"trialSeconds,omitempty"`
-	// LaterTrialSeconds is the longest time that any later node must stay ready.
+	// LaterTrialSeconds is the same waiting time for the nodes that restart later. If their times differ, it is the
+	// longest.
 	LaterTrialSeconds int32 `json:"laterTrialSeconds,omitempty"`
 	// Warnings are printed with the plan, and not recorded.
 	Warnings []remedy.Advice `json:"-"`
-	// EstimatedDuration is an estimate of the duration. For changes of the validator set, it is set only on a slow
-	// chain.
+	// EstimatedDuration is the time until the height of an upgrade, or the minimum time for adding or removing
+	// validators. The latter is set only if the block interval is at least slowBlockInterval.
 	EstimatedDuration string `json:"takes,omitempty"`
 }
 
@@ -146,7 +149,8 @@ func SettlingValidators(observed *census.Census) (settling []census.Validator) {
 		switch {
 		case validator.SetEntry == nil && validator.StakingRecord.Status == chain.Bonded,
 			validator.SetEntry != nil &&
-				(validator.StakingRecord.Status == chain.Unstaked || validator.StakingRecord.Status == chain.Unstaking || validator.StakingRecord.Status == chain.Jailed):
+				(validator.StakingRecord.Status == chain.Unstaked || validator.StakingRecord.Status == chain.Unstaking ||
+					validator.StakingRecord.Status == chain.Jailed):
 			settling = append(settling, validator)
 		}
 	}
@@ -188,16 +192,16 @@ func FaultBudget(s v1alpha1.SafetySpec) int {
 	return int(*s.FaultBudget)
 }
 
-// HasUnstakedReplacement reports whether a replacement is in progress: a removed validator still has its stake, and a
-// validator that should join has no stake yet.
+// HasUnstakedReplacement reports whether one validator is being replaced with another, and the successor has no stake
+// yet. That is the case if a removed validator still has its stake, and a validator that should join has none.
 func HasUnstakedReplacement(observed *census.Census, desired roster.Ordinals) bool {
 	order, members := observed.NodeStates.Layout, observed.NodeStates.Layout.Members()
 	isRemovedWithStake := func(validator census.Validator) bool {
 		removed := order.IsRetired(validator.Ordinal) || order.HasMembers() && !members.Has(validator.Ordinal)
 		return (validator.SetEntry != nil || validator.IsStaked()) && removed
 	}
-	// A jailed or waiting replacement does not count. It already has its stake, and a scale-up may be unable to bring
-	// it into the set.
+	// A successor does not count if it is jailed, or waits for a place in the full set. It already has its stake, and a
+	// scale-up may be unable to bring it into the set.
 	needsStake := func(validator census.Validator) bool {
 		return !validator.IsStaked() && (validator.StakingRecord.Status == chain.Unstaked || !control.Disabled("unbonding-successor"))
 	}
@@ -305,7 +309,7 @@ func requireStakedAreListed(observed *census.Census) error {
 	return nil
 }
 
-// addPodChanges describes which pods start and stop, and which ones run on without a stake.
+// addPodChanges describes which pods start and stop, and which pods keep running without a stake.
 func (p *Plan) addPodChanges(observed *census.Census, desired roster.Ordinals) {
 	order, expected, after := observed.NodeStates.Layout, observed.NodeStates.ExpectedValidators(), observed.NodeStates.ValidatorsAfterScaling(desired)
 	for _, ordinal := range after.Without(expected) {
@@ -349,8 +353,8 @@ const slowBlockInterval = 5 * time.Second
 // changes, and three signed blocks before the next batch.
 const BatchBlocks = 1 + 2 + 3
 
-// estimateDuration sets EstimatedDuration to the minimum duration of all batches. The last batch is followed by the full
-// signature check instead of the three signed blocks in BatchBlocks.
+// estimateDuration sets EstimatedDuration to the minimum duration of all batches. After the last batch, the operation
+// waits for census.RequiredSignedBlocks signed blocks, of which BatchBlocks already includes three.
 func (p *Plan) estimateDuration(vnet *v1alpha1.ValidatorNetwork, observed *census.Census) {
 	if observed.BlockInterval < slowBlockInterval || len(p.Batches) == 0 {
 		return
@@ -361,23 +365,24 @@ func (p *Plan) estimateDuration(vnet *v1alpha1.ValidatorNetwork, observed *censu
 // JoinTransaction returns the transaction that brings a validator into the set, "stake" or "unjail", or an error if
 // neither is allowed.
 func JoinTransaction(vnet *v1alpha1.ValidatorNetwork, validator census.Validator) (string, error) {
-	title := roster.LayoutOf(vnet).DisplayName(validator.Ordinal)
+	displayName := roster.LayoutOf(vnet).DisplayName(validator.Ordinal)
 	switch validator.StakingRecord.Status {
 	case chain.Tombstoned:
 		return "", tombstonedError(roster.LayoutOf(vnet), validator.Ordinal)
 	case chain.Jailed:
 		if !vnet.Spec.Safety.Unjail && validator.Pod == nil { // the unjail command would not start the pod, so do not suggest it
-			return "", fault.New(fault.Refused, "%s is jailed", title).
+			return "", fault.New(fault.Refused, "%s is jailed", displayName).
 				WithAdvice("to start its pod and unjail it, %s: true, and %s", remedy.SetFieldTask("set", "spec.safety.unjail"), remedy.RunCommandAgain)
 		}
 		if !vnet.Spec.Safety.Unjail {
-			return "", fault.New(fault.Refused, "%s is jailed", title).
-				WithAdvice("%s, then run %s, or %s: true", remedy.FixNode.WithText("fix the cause"), remedy.Unjail(roster.LayoutOf(vnet).Name(validator.Ordinal)),
+			return "", fault.New(fault.Refused, "%s is jailed", displayName).
+				WithAdvice("%s, then run %s, or %s: true", remedy.FixNode.WithText("fix the cause"),
+					remedy.Unjail(roster.LayoutOf(vnet).Name(validator.Ordinal)),
 					remedy.SetFieldTask("set", "spec.safety.unjail"))
 		}
 		return "unjail", nil
 	case chain.Waiting:
-		return "", fault.New(fault.Refused, "%s is staked but not in the active set: the chain has reached its maximum number of validators", title).
+		return "", fault.New(fault.Refused, "%s is staked but not in the active set: the chain has reached its maximum number of validators", displayName).
 			WithAdvice("%s, or increase the stake", remedy.RaiseMaxValidators.WithText("raise the chain's maximum number of validators"))
 	}
 	return "stake", nil

@@ -44,8 +44,8 @@ func storedOperation(p Plan) string {
 	return ""
 }
 
-// HasResynced reports whether an earlier attempt of the resync run with this UID has already replaced the node's chain
-// data.
+// HasResynced reports whether the run with this UID has already replaced a node's chain data. A run keeps its UID when
+// it is retried, and must not replace the data twice.
 func HasResynced(op *v1alpha1.Operation, runUID string) bool {
 	p, _ := FromStatus(op) // an unreadable plan was not written by this run
 	return p.Resync != nil && p.Resync.Synced && p.Resync.RunUID == runUID

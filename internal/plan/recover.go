@@ -72,9 +72,9 @@ func NodesToRecover(vnet *v1alpha1.ValidatorNetwork, states *workload.NodeStates
 	return nodes
 }
 
-// mustKeepPod reports whether a recovery must skip a node because of pending, the node's unfinished change of its key or
-// data. A node whose key and pod are already replaced is not skipped. That node only has to sign, which the recovery
-// verifies.
+// mustKeepPod reports whether a recovery must skip a node because a change of its key or data is unfinished. pending is
+// the record of that change, or nil. A node whose key and pod are already replaced is not skipped. That node only has
+// to sign, which the recovery verifies.
 func mustKeepPod(entry *v1alpha1.RosterEntry, pending *v1alpha1.Transition, state workload.NodeState) bool {
 	switch {
 	case pending == nil:
@@ -82,7 +82,8 @@ func mustKeepPod(entry *v1alpha1.RosterEntry, pending *v1alpha1.Transition, stat
 	case transition.TraitsOf(pending).ChangesKey:
 		return !KeyChanged(entry, pending) || state.Pod == nil || string(state.Pod.UID) == pending.Pod
 	}
-	return transition.TraitsOf(pending).ReplacesData && pending.Stalled == "" // a stalled resync no longer asks the node to replace its data
+	// If a data replacement has stalled (it waits for a user), its request to the node is withdrawn, so a restart is safe.
+	return transition.TraitsOf(pending).ReplacesData && pending.Stalled == ""
 }
 
 // CheckRecovery returns an error if a recovery must not deploy the validators' pod templates. image replaces the
@@ -96,8 +97,8 @@ func CheckRecovery(vnet *v1alpha1.ValidatorNetwork, states *workload.NodeStates,
 		return fault.New(fault.Refused, "the roster has no validator that a recovery could restart").
 			WithAdvice("find the cause with: %s", remedy.Doctor())
 	}
-	// With an image, a recovery adds that image to a revision that has worked, and not to a pending pod template. So
-	// check only the nodes that do get their pending template.
+	// If an image is given, the recovery usually adds it to a revision that has worked, and leaves out any pod template
+	// that is not deployed yet. So check only the nodes that do get such an undeployed template.
 	planner := rollout.NewPlanner(vnet, states)
 	gettingTemplate := slices.DeleteFunc(slices.Clone(ordinals), func(ordinal int) bool { return planner.BaseForImage(ordinal, image) != "" })
 	if err := CheckTemplateNotFailed(planner, gettingTemplate, "a recovery would give it to all validators"); err != nil {

@@ -11,8 +11,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// CheckResend returns an error if it is no longer safe to send a batch's transactions again, after they have had no
-// effect. Validators may have failed since the batch was chosen, so only the power that has signed the latest commits
+// CheckResend returns an error if a batch's transactions, which were sent but have had no effect, cannot be sent again
+// safely. Validators may have failed since the batch was chosen, so only the power that has signed the latest commits
 // counts. stakePower is the voting power of a new stake.
 func CheckResend(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, kind v1alpha1.TxKind, batch roster.Ordinals, stakePower int64) error {
 	if kind == v1alpha1.TxRotate {
@@ -30,6 +30,8 @@ func CheckResend(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, kind 
 		}
 		return nil
 	}
+	// The transactions stake or unjail validators. A validator that is about to enter the set raises the total power,
+	// but is not assumed to sign.
 	after := observed.Power
 	for _, validator := range SettlingValidators(observed) {
 		if validator.SetEntry == nil {

@@ -41,23 +41,25 @@ type Resync struct {
 // CheckResync returns an error if a node must not be stopped for a resync now. missableBlocks is how many blocks its
 // validator may miss before it is jailed; negative if the chain does not report that.
 func CheckResync(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, validator *census.Validator, missableBlocks int64) error {
-	title := observed.DisplayName(validator.Ordinal)
+	displayName := observed.DisplayName(validator.Ordinal)
 	switch {
 	case validator.IsFollower():
 		return cmp.Or(RequireValidFollower(vnet, observed, *validator), CheckFollowerCanStayDown(observed, *validator))
 	case validator.HasMovedKey():
 		advice := remedy.New("run %s in that network", remedy.Resync("NAME").WithoutCallerFlags())
-		if IsAwaitingKey(vnet, validator.Ordinal) { // never suggest that to the network that gave the key away: its volume records the handover
+		if IsAwaitingKey(vnet, validator.Ordinal) {
+			// Suggest an empty volume only in the network that receives the key. In the network that gave the key away,
+			// the volume records that the key has moved.
 			advice = remedy.New("%s; to repair the node in this network, %s", advice, remedy.EmptyVolume.WithText("give it an empty volume"))
 		}
-		return fault.New(fault.Refused, "another network has the key of %s", title).WithAdvice("%s", advice)
+		return fault.New(fault.Refused, "another network has the key of %s", displayName).WithAdvice("%s", advice)
 	case validator.StakingRecord.Status == chain.Tombstoned:
-		return fault.New(fault.Refused, "%s is tombstoned: its key can never sign again", title).
+		return fault.New(fault.Refused, "%s is tombstoned: its key can never sign again", displayName).
 			WithAdvice("run: %s", remedy.Replace(observed.NodeStates.Layout.Name(validator.Ordinal)))
 	case control.Disabled("resync-quorum"):
 		return nil
 	case observed.IsHalted() && workload.IsReady(validator.Pod) && validator.Divergence == "":
-		return fault.New(fault.Refused, "the chain is halted at height %d, and may need %s, whose node shows no fault", observed.Height, title).
+		return fault.New(fault.Refused, "the chain is halted at height %d, and may need %s, whose node shows no fault", observed.Height, displayName).
 			WithAdvice("%s", healthyNodeAdvice(observed))
 	case observed.IsHalted():
 		return nil
@@ -65,14 +67,16 @@ func CheckResync(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, valid
 		return nil
 	}
 	downtimeBlocks := int64(UnsignedBlocksBeforeHandover + signerStartBlocks)
-	if observed.BlockInterval > 0 { // allow for the shortest sync, and for the restart that aborts a sync that is too slow
+	if observed.BlockInterval > 0 {
+		// Allow three restart times. They cover the fastest possible sync, and the restart that aborts a slow sync.
 		downtimeBlocks = max(downtimeBlocks, observed.BlocksIn(3*MinRestartDowntime(vnet, validator.Pod)))
 	}
 	return checkDowntime(vnet, observed, validator, missableBlocks, downtimeBlocks, "a resync")
 }
 
-// healthyNodeAdvice returns the advice for a refused resync of a node that shows no fault. If other nodes have diverged,
-// this node's app hash matches most of the voting power, but may still be the wrong hash.
+// healthyNodeAdvice returns the advice for a refused resync of a node that shows no fault. If other nodes have computed
+// a different app hash, this node agrees with most of the voting power. That majority can still be wrong, so the advice
+// then explains how to replace the node's data anyway.
 func healthyNodeAdvice(observed *census.Census) remedy.Advice {
 	advice := remedy.New("find the cause with: %s", remedy.Doctor())
 	if !slices.ContainsFunc(observed.Validators,
@@ -101,15 +105,15 @@ func DataMayBeIntact(observed *census.Census, validator census.Validator) bool {
 		!control.Disabled("resync-of-unknown-data")
 }
 
-// CheckResyncPause handles a resync without whose validator the chain produces no blocks. refusal is the result of
-// CheckResync, and allowPause is the user's consent. It returns true if the resync may proceed and pauses the chain.
-// Any other refusal is returned unchanged.
+// CheckResyncPause handles the resync of a validator that the quorum needs, so that the chain pauses (produces no
+// blocks) during the resync. refusal is the result of CheckResync, and allowPause is the user's consent. It returns
+// true if the resync may proceed and pauses the chain. Any other refusal is returned unchanged.
 func CheckResyncPause(observed *census.Census, validator census.Validator, refusal error, allowPause bool) (bool, error) {
 	switch {
 	case !errors.As(refusal, new(*pauseError)):
 		return false, refusal
-	// The validator must fetch the blocks after its snapshot from another node. It has already signed those heights, so
-	// it cannot take part in deciding them again.
+	// The new data ends below the chain's height, so another node must supply the later blocks. The chain cannot
+	// produce them again, because this validator has already signed those heights.
 	case len(observed.SyncedNodes(validator.Ordinal)) == 0 && !slices.ContainsFunc(observed.Witnesses, observed.IsWitnessUsable):
 		return false, fault.New(fault.Refused, "the chain cannot continue without %s, and no other node is known to have its latest blocks",
 			observed.DisplayName(validator.Ordinal)).
@@ -143,7 +147,7 @@ func (r *Resync) write(w io.Writer, p *Plan) {
 		oldDataText = "kept in old-data on the volume"
 	}
 	nodeKind := "validator"
-	if slices.ContainsFunc(p.Changes, func(auth Change) bool { return roster.IsFollower(auth.Ordinal) }) {
+	if slices.ContainsFunc(p.Changes, func(change Change) bool { return roster.IsFollower(change.Ordinal) }) {
 		nodeKind = "follower"
 	}
 	fmt.Fprintf(w, "Plan: replace a %s's chain data from %s, at height %d (a block every %s)\n", nodeKind, r.Source, p.Height, p.Interval)

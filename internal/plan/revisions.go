@@ -19,16 +19,16 @@ import (
 // This file checks that a node gets only a revision of its pod template that can run at the chain's height. The binary
 // from before an upgrade cannot run above the upgrade's height, and the new binary cannot run below it.
 
-// CheckRevision returns an error if a node must not be restarted with a revision of its pod template outside of
-// an upgrade. planned is the chain's next upgrade; zero if there is none.
+// CheckRevision returns an error if an operation other than an upgrade must not restart a node with the given revision
+// of its pod template. planned is the chain's next upgrade; zero if there is none.
 func CheckRevision(vnet *v1alpha1.ValidatorNetwork, states *workload.NodeStates, ordinal int, revision string, planned chain.Upgrade) error {
-	state, title := states.ByOrdinal[ordinal], states.Layout.DisplayName(ordinal)
+	state, displayName := states.ByOrdinal[ordinal], states.Layout.DisplayName(ordinal)
 	if err := states.Layout.RequireRestartable(ordinal); err != nil {
 		return err
 	}
 	if !state.CanCreateRevision(revision) {
 		return fault.New(fault.Refused, "%s cannot be restarted with its revision %s: %s would create the pod from another pod template",
-			title, revision, states.Layout.Workload(ordinal)).
+			displayName, revision, states.Layout.Workload(ordinal)).
 			WithAdvice("%s, or deploy it first: %s", remedy.FixTemplate.WithText("revert the pod template"), remedy.Roll(states.Layout.Name(ordinal)))
 	}
 	if control.Disabled("upgrade-revisions") {
@@ -36,11 +36,13 @@ func CheckRevision(vnet *v1alpha1.ValidatorNetwork, states *workload.NodeStates,
 	}
 	if upgrade := rollout.UpgradeThatOutdatesPod(vnet, state); upgrade != nil {
 		return fault.New(fault.Refused, "%s still runs the binary from before upgrade %q, and gets the new one when its node halts at height %d",
-			title, upgrade.Name, upgrade.Height).
+			displayName, upgrade.Name, upgrade.Height).
 			WithAdvice("%s", PendingUpgradeAdvice(vnet, states.Layout, ordinal))
 	}
+	// A pin is the OnDelete strategy with which Rollcall keeps a StatefulSet from recreating pods from an older
+	// revision.
 	if states.WouldSuspendPin(ordinal, revision) {
-		return fault.New(fault.Refused, "%s cannot be restarted with its revision %s", title, revision).
+		return fault.New(fault.Refused, "%s cannot be restarted with its revision %s", displayName, revision).
 			Because("%s would meanwhile give that revision to every lost pod, including pods whose data a later binary may have migrated",
 				states.Layout.Workload(ordinal)).
 			WithAdvice("deploy the pod template first: %s", remedy.Roll(states.Layout.Name(ordinal)))
@@ -54,10 +56,10 @@ func CheckRevision(vnet *v1alpha1.ValidatorNetwork, states *workload.NodeStates,
 // CheckTemplateAtHeight returns an error if a node's pod template cannot run at the chain's height, because it is from
 // before a past upgrade or belongs to a future upgrade.
 func CheckTemplateAtHeight(vnet *v1alpha1.ValidatorNetwork, states *workload.NodeStates, ordinal int, planned chain.Upgrade) error {
-	state, title := states.ByOrdinal[ordinal], states.Layout.DisplayName(ordinal)
+	state, displayName := states.ByOrdinal[ordinal], states.Layout.DisplayName(ordinal)
 	if upgrade := rollout.UpgradeThatOutdates(vnet, state.TemplateRevision, state.TemplateImage); upgrade != nil {
 		return fault.New(fault.Refused, "the pod template of %s, with image %s, predates upgrade %q and cannot run above height %d",
-			title, state.TemplateImage, upgrade.Name, upgrade.Height).
+			displayName, state.TemplateImage, upgrade.Name, upgrade.Height).
 			WithAdvice("%s of %s, apply it, and %s",
 				remedy.UseCurrentImage.WithText("put the upgraded image into the manifest"), states.Layout.Workload(ordinal), remedy.RunCommandAgain)
 	}
@@ -65,7 +67,7 @@ func CheckTemplateAtHeight(vnet *v1alpha1.ValidatorNetwork, states *workload.Nod
 		templateIsForUpgrade := entry.Image == "" && entry.Name == planned.Name && !state.MayRunCosmovisor()
 		if templateIsForUpgrade || entry.Image == state.TemplateImage && entry.Image != workload.NodeContainer(state.Pod).Image {
 			return fault.New(fault.Refused, "the pod template of %s, with image %s, belongs to upgrade %q and cannot run before its height",
-				title, state.TemplateImage, entry.Name).
+				displayName, state.TemplateImage, entry.Name).
 				WithAdvice("to restart before that height, %s; if the upgrade was cancelled, then also %s: %s",
 					remedy.UseCurrentImage.WithText("restore the running image in the pod template"),
 					remedy.RemoveUpgrade.WithText("remove its entry from spec.upgrades"), edit.Network(vnet))
@@ -74,8 +76,9 @@ func CheckTemplateAtHeight(vnet *v1alpha1.ValidatorNetwork, states *workload.Nod
 	return nil
 }
 
-// CheckTemplateNotFailed returns an error if a validator has already failed to sign with the nodes' pending pod
-// template. It is for operations that could not roll the template back. consequence completes the error message.
+// CheckTemplateNotFailed returns an error if a validator has already failed to sign with the pod template that the
+// given nodes would get next. It is for operations that could not roll the template back. consequence completes the
+// error message.
 func CheckTemplateNotFailed(planner *rollout.Planner, nodes roster.Ordinals, consequence string) error {
 	if !planner.HasFailedTemplate(nodes...) || control.Disabled("recover-failed-template") {
 		return nil
@@ -104,10 +107,12 @@ func CheckPodTemplateBeforeStake(vnet *v1alpha1.ValidatorNetwork, observed *cens
 	signsWithIt := func(other census.Validator) bool {
 		return other.SetEntry != nil && observed.NodeStates.ByOrdinal[other.Ordinal].PodRevision == revision && observed.CountsAsLive(other.Identity.Address)
 	}
-	// Separate StatefulSets have different revisions for the same template change. For them, the change counts as
-	// failed while the pending template of any validator in the set is recorded as failed.
+	// If each validator has its own StatefulSet, the same template change gives each of them a different revision, so
+	// revisions cannot be compared. The change then counts as failed as long as any validator in the consensus set has
+	// an undeployed template that is recorded as failed.
 	stillFailed := func(other census.Validator) bool {
-		return other.SetEntry != nil && rollout.NewPlanner(vnet, observed.NodeStates).HasFailedTemplate(other.Ordinal) && !control.Disabled("failed-template-of-a-spare")
+		return other.SetEntry != nil && rollout.NewPlanner(vnet, observed.NodeStates).HasFailedTemplate(other.Ordinal) &&
+			!control.Disabled("failed-template-of-a-spare")
 	}
 	knownToWork := slices.ContainsFunc(observed.Validators, signsWithIt) ||
 		observed.NodeStates.SharedStatefulSet == nil && !slices.ContainsFunc(observed.Validators, stillFailed)

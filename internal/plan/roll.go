@@ -31,8 +31,8 @@ type RollingRestart struct {
 	DeploysTemplate bool `json:"fresh"`
 	// NoRollback is true if a validator keeps the new template even if it does not sign with it.
 	NoRollback bool `json:"noRollback,omitempty"`
-	// AllowPause is true if the user of the planning run accepts pauses in block production. A run that continues
-	// the roll needs its own consent.
+	// AllowPause is true if the user who started the roll has accepted pauses in block production. A later run that
+	// continues the roll does not inherit that consent.
 	AllowPause bool `json:"allowPause,omitempty"`
 	// TemplatesHash is a hash of the pod templates that are deployed if DeploysTemplate is true.
 	TemplatesHash string `json:"template,omitempty"`
@@ -42,7 +42,7 @@ type RollingRestart struct {
 	// NewestPodCreatedAt is the creation time of the newest pod before the first restart. Any pod that is newer has
 	// been restarted by this roll.
 	NewestPodCreatedAt time.Time `json:"since"`
-	// RunUID is the UID of the run that planned this.
+	// RunUID is the UID of the run (a Workflow or Job) that planned this roll.
 	RunUID string `json:"run,omitempty"`
 	// Resumptions counts the runs that have continued this roll.
 	Resumptions int `json:"resumptions,omitempty"`
@@ -81,7 +81,7 @@ func (r RollingRestart) WithoutTemplateChange() RollingRestart {
 	return r
 }
 
-// Remainder returns the remainder of an interrupted roll. It never adds nodes.
+// Remainder returns the part of an interrupted roll that is still to be done. It never adds nodes.
 func (r RollingRestart) Remainder(observed *census.Census) RollingRestart {
 	if r.DeploysTemplate {
 		r.Ordinals = r.RemainingNodes(observed)
@@ -106,7 +106,8 @@ func NodesToUpdate(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, des
 			others = append(others, validator.Ordinal)
 		}
 	}
-	return observed.NodeStates.NodesOf(desired.Union(others)).Without(observed.NodeStates.UnreadableNodes()).Without(StoppedAfterHandover(vnet, observed.NodeStates))
+	return observed.NodeStates.NodesOf(desired.Union(others)).Without(observed.NodeStates.UnreadableNodes()).
+		Without(StoppedAfterHandover(vnet, observed.NodeStates))
 }
 
 // CheckNoPreUpgradePod returns an error if a shared StatefulSet has an unstaked pod with the binary from before an
@@ -144,7 +145,8 @@ func NewRollingRestart(vnet *v1alpha1.ValidatorNetwork, observed *census.Census,
 	case unfinished != nil && !unfinished.DeploysTemplate && len(unfinished.RemainingNodes(observed)) > 0:
 		return *unfinished
 	default:
-		roll.Ordinals = observed.NodeStates.NodesOf(desired).Without(StoppedAfterHandover(vnet, observed.NodeStates)).Union(RunningFollowers(observed.NodeStates))
+		roll.Ordinals = observed.NodeStates.NodesOf(desired).Without(StoppedAfterHandover(vnet, observed.NodeStates)).
+			Union(RunningFollowers(observed.NodeStates))
 	}
 	if roll.DeploysTemplate {
 		roll.TemplatesHash = observed.NodeStates.TemplatesHash(roll.Ordinals)
@@ -162,7 +164,8 @@ func NewRollingRestart(vnet *v1alpha1.ValidatorNetwork, observed *census.Census,
 //
 //  1. Members of the consensus set that do not sign, one at a time. They take no signing power away.
 //  2. Validators outside the set.
-//  3. Signing validators, by ascending power and then by ordinal. Higher ordinals often dial lower ordinals.
+//  3. Signing validators, by ascending power and then by ordinal. Higher ordinals often dial lower ordinals, and
+//     restore those connections when they restart later.
 //  4. Followers (nodes without a stake), so that their failure delays no validator.
 //
 // No signing validator restarts while IsAvailable is false for another of this network's validators.
@@ -176,6 +179,7 @@ func NextRestart(
 	return nextFollower(vnet, observed, remaining)
 }
 
+// nextValidators implements the first three items of the order that NextRestart describes.
 func nextValidators(
 	vnet *v1alpha1.ValidatorNetwork, observed *census.Census, remaining roster.Ordinals, atOnce operation.RestartLimit,
 ) (batch []census.Validator, waitFor string, refusal error) {
@@ -253,11 +257,12 @@ func signingBatch(
 	return connectedPrefix(observed, restartBatch(vnet, observed, restartable, atOnce), staysConnected), nil
 }
 
-// voteLagBlocks is how many blocks may pass between a pod's readiness and a canonical commit with its vote.
+// voteLagBlocks is how many blocks can pass after a pod has become ready, until a commit on the chain shows its vote.
 const voteLagBlocks = 4
 
-// mayAlreadySign reports whether a validator that has just returned may sign already, although too few commits show it
-// yet.
+// mayAlreadySign reports whether a validator that does not count as signing is possibly signing after all. That can
+// happen shortly after its pod has started or become ready, or after a missed vote, when too few commits have its
+// signature.
 func mayAlreadySign(observed *census.Census, validator census.Validator) bool {
 	if !workload.IsReady(validator.Pod) {
 		return false
@@ -294,8 +299,8 @@ func CheckRestart(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, ordi
 }
 
 // RestartsWhileHalted returns the nodes that may restart on a halted chain: the nodes whose pods are not ready, and the
-// nodes that stopped at a canceled halt height. They restart together, because no block can verify a single restart.
-// Other nodes keep running, because the chain may need them to continue.
+// nodes that stopped at a canceled halt height. They restart together, because without new blocks the restarts cannot
+// be verified one by one. Other nodes keep running, because the chain may need them to continue.
 func RestartsWhileHalted(observed *census.Census, remaining roster.Ordinals) (batch []census.Validator, refusal error) {
 	// If only followers remain, restart them even if they are ready. A sentry whose consensus routine has failed stays
 	// ready, and may be the cause of the halt.
@@ -314,7 +319,8 @@ func RestartsWhileHalted(observed *census.Census, remaining roster.Ordinals) (ba
 	return batch, nil
 }
 
-// maxStoppable returns how many of the first validators in signing may be stopped at once.
+// maxStoppable returns how many of the given signing validators, counted from the start of the list, can be stopped
+// safely at once.
 func maxStoppable(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, signing []census.Validator) int {
 	stopping := map[string]bool{}
 	var powers, otherPowers []int64
@@ -331,15 +337,16 @@ func maxStoppable(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, sign
 }
 
 func describeHaltRisk(observed *census.Census, validator census.Validator) string {
-	effect := "would halt the chain"
+	consequence := "would halt the chain"
 	if validator.IsFollower() {
-		return "restarting " + observed.DisplayName(validator.Ordinal) + " " + effect
+		return "restarting " + observed.DisplayName(validator.Ordinal) + " " + consequence
 	}
 	if validator.SharesSigner {
-		effect = "could halt the chain, because no signature shows that another node of its signer votes"
+		consequence = "could halt the chain, because no signature shows that another node of its signer votes"
 	}
 	return fmt.Sprintf("restarting %s (power %d) %s: without it %d of %d power signs, and more than %d is needed",
-		observed.DisplayName(validator.Ordinal), validator.Power(), effect, observed.Power.Live-validator.Power(), observed.Power.Total, 2*observed.Power.Total/3)
+		observed.DisplayName(validator.Ordinal), validator.Power(), consequence,
+		observed.Power.Live-validator.Power(), observed.Power.Total, 2*observed.Power.Total/3)
 }
 
 func unsafeStopError(observed *census.Census, validator census.Validator) error {
@@ -389,8 +396,9 @@ func MakeRoll(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, roll Rol
 	p.Warnings = batcher.warnings(observed, left)
 	for len(left) > 0 {
 		batch, waitFor, err := batcher.NextBatch(vnet, observed, roll, left)
-		// The later batches cannot be predicted. The workflow step waits for an unavailable validator, or first
-		// restarts the validators that depend on the next one.
+		// In these two cases the later batches cannot be predicted, so the plan ends here. The workflow step will wait
+		// for an unavailable validator, or will first restart the validators that are connected only through the next
+		// node.
 		if waitFor != "" || errors.As(err, new(*DependentsError)) {
 			return p, nil
 		}

@@ -15,11 +15,11 @@ import (
 const DefaultRestartTime = 15 * time.Second
 
 // MakeRotation plans a new consensus key for one validator. The key is first changed on the chain, and then the pod is
-// restarted as roll describes.
+// restarted. The parameter roll describes that restart, and lists only this validator.
 //
-// usesRemoteSigner is true if a user starts a remote signer with the new key, which adds UnsignedBlocksBeforeHandover
-// to the expected downtime. missableBlocks is how many blocks the validator may miss before it is jailed; negative if
-// that is unknown.
+// usesRemoteSigner is true if a user must start a remote signer with the new key. The expected downtime then includes
+// another UnsignedBlocksBeforeHandover blocks. missableBlocks is how many blocks the validator may miss before it is
+// jailed; negative if that is unknown.
 func MakeRotation(
 	vnet *v1alpha1.ValidatorNetwork, observed *census.Census, roll RollingRestart, newKeyAddress string, usesRemoteSigner bool, missableBlocks int64,
 ) (*Plan, error) {

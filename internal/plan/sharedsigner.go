@@ -9,8 +9,8 @@ import (
 )
 
 // oneNodePerValidator selects one node for each validator, since several nodes may share a validator's remote signer.
-// The validator's power then counts once, and its nodes restart one at a time. It prefers a node in remaining, the
-// nodes that have yet to restart, and among those a failing node.
+// The validator's power then counts once, and its nodes restart one at a time. The parameter remaining lists the nodes
+// that have yet to restart. The function prefers those nodes, and among them a node that is not ready or not synced.
 //
 // A signature does not show which node sent it. Restarting a working node therefore counts as losing the validator's
 // whole power, although the other nodes usually keep signing.

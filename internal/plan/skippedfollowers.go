@@ -18,9 +18,9 @@ import (
 // This file decides which followers an upgrade or a recovery skips, and which validators depend on them. A
 // follower is a managed node without a stake, such as a sentry.
 
-// UsesOtherRepository reports whether a follower's image repository is used by no validator, and is not the repository
-// of newImage, which may be empty. Such a follower may run another binary or start script, so it must not get the
-// validators' image.
+// UsesOtherRepository reports whether a follower's image comes from another repository than every validator's image,
+// and than newImage (which can be empty). Such a follower might run another binary or start script, so it must not get
+// the validators' image.
 func UsesOtherRepository(states *workload.NodeStates, follower int, newImage string) bool {
 	repository := workload.Repository(states.ByOrdinal[follower].TemplateImage)
 	for ordinal, state := range states.ByOrdinal {
@@ -32,8 +32,8 @@ func UsesOtherRepository(states *workload.NodeStates, follower int, newImage str
 	return repository != workload.Repository(newImage)
 }
 
-// FollowerSkipReason returns why a follower is skipped when an image is deployed. If image is empty, the follower's
-// pending pod template is deployed instead. The result is empty for a follower that is not skipped, and for a
+// FollowerSkipReason returns why a follower is skipped when an image is deployed. If image is empty, the deployment
+// uses the follower's own pod template instead. The result is empty for a follower that is not skipped, and for a
 // validator's node.
 func FollowerSkipReason(vnet *v1alpha1.ValidatorNetwork, states *workload.NodeStates, ordinal int, image string) string {
 	if !roster.IsFollower(ordinal) {
@@ -65,6 +65,7 @@ func ValidatorsCutOffWithout(observed *census.Census, followers roster.Ordinals,
 		}
 	}
 	before, after := strongestGroup(observed, mesh.OutsideConnected, nil), strongestGroup(&withoutLostPeers, mesh.OutsideConnected, followers)
+	// If no group keeps a quorum, all validators are cut off from it.
 	if before.HasQuorum() && !after.HasQuorum() {
 		after.ordinals = nil
 	}

@@ -20,6 +20,7 @@ import (
 // validator does not sign at first, so the power that signs now must exceed two thirds of the new total. The message
 // includes that calculation.
 func UnsafeStakeError(current quorum.Power, power int64, ordinal int, observed *census.Census) error {
+	// This is the largest power p for which 3*Live > 2*(Total+p).
 	maxSafePower := max(0, (3*current.Live-1)/2-current.Total)
 	action, reducePower := "staking", remedy.New("%s to that power", remedy.SetFieldTask("lower", "spec.stake.amount"))
 	adviceIfAllSign := remedy.New("%s, then %s", reducePower, remedy.RunAgain)
@@ -56,8 +57,8 @@ func CheckOperatorsUnused(observed *census.Census, desired roster.Ordinals) erro
 }
 
 // CheckNoOtherJailedCrashing returns an error for a replace operation while another validator is jailed and its pod
-// crashes. That validator may need a replacement too, and two separate replacements would block each other. named are
-// the validators that the user has asked to replace.
+// crashes. That validator might have to be replaced too, and two separate replace operations would block each other.
+// named are the validators that the user has asked to replace.
 func CheckNoOtherJailedCrashing(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, op operation.Name, desired roster.Ordinals, named []string) error {
 	if op != operation.Replace || vnet.Spec.Safety.Unjail {
 		return nil
@@ -66,7 +67,8 @@ func CheckNoOtherJailedCrashing(vnet *v1alpha1.ValidatorNetwork, observed *censu
 		if validator.StakingRecord.Status == chain.Jailed && validator.Pod != nil && workload.IsCrashLooping(validator.Pod) {
 			return fault.New(fault.Refused, "%s is jailed, and its pod crashes", observed.DisplayName(validator.Ordinal)).
 				WithAdvice("%s and run %s, or replace it too: %s",
-					remedy.FixNode.WithText("fix the cause"), remedy.Unjail(observed.NodeStates.Layout.Name(validator.Ordinal)), remedy.Replace(append(named, observed.NodeStates.Layout.Name(validator.Ordinal))...))
+					remedy.FixNode.WithText("fix the cause"), remedy.Unjail(observed.NodeStates.Layout.Name(validator.Ordinal)),
+					remedy.Replace(append(named, observed.NodeStates.Layout.Name(validator.Ordinal))...))
 		}
 	}
 	return nil

@@ -29,7 +29,8 @@ type SetChange struct {
 	StakePower int64
 }
 
-// Newcomers returns the joining validators, except those that return after a failure.
+// Newcomers returns the validators that join the consensus set, except those that rejoin it after a failure such as a
+// jailing.
 func (m SetChange) Newcomers() []census.Validator {
 	return slices.DeleteFunc(m.joining(), m.isReturning)
 }
@@ -57,14 +58,14 @@ func (m SetChange) ResultingSet() domains.Placement {
 	for _, validator := range LeavingValidators(observed, m.Desired) {
 		isLeaving[observed.NodeStates.Layout.Name(validator.Ordinal)] = true
 	}
-	set.Validators = slices.DeleteFunc(set.Validators, func(holder domains.Validator) bool {
-		if isLeaving[holder.Name] {
-			set.Power.Total -= holder.Power
-			if holder.IsSigning {
-				set.Power.Live -= holder.Power
+	set.Validators = slices.DeleteFunc(set.Validators, func(member domains.Validator) bool {
+		if isLeaving[member.Name] {
+			set.Power.Total -= member.Power
+			if member.IsSigning {
+				set.Power.Live -= member.Power
 			}
 		}
-		return isLeaving[holder.Name]
+		return isLeaving[member.Name]
 	})
 	for _, validator := range m.joining() {
 		power := JoinPower(validator, m.StakePower)
@@ -76,7 +77,8 @@ func (m SetChange) ResultingSet() domains.Placement {
 }
 
 // IsSubjectToRule reports whether spec.safety.survive applies to the change. It does not apply to a repair, which only
-// replaces or brings back failed validators. Nor does it apply to the remainder of a removal that was already accepted.
+// replaces or brings back failed validators. Nor does it apply when an interrupted removal is continued, because that
+// removal has already passed the check.
 func (m SetChange) IsSubjectToRule() bool {
 	if m.Network.Spec.Safety.Survive == "" || m.Census.IsHalted() {
 		return false
@@ -89,7 +91,8 @@ func (m SetChange) IsSubjectToRule() bool {
 			if len(members) == 0 || slices.Contains(members, observed.NodeStates.Layout.Name(validator.Ordinal)) {
 				return true
 			}
-		// A tombstoned record stays forever. It must not make every later scale-up count as a repair.
+		// The chain keeps a tombstoned validator's staking record forever. Count that validator as failed only in a
+		// replace operation, or every later scale-up would count as a repair.
 		case validator.StakingRecord.Status != chain.Tombstoned || operation.Get(m.Operation).Replaces():
 			failed++
 		}
@@ -97,9 +100,9 @@ func (m SetChange) IsSubjectToRule() bool {
 	return len(m.Newcomers()) > failed
 }
 
-// CheckBeforeScheduling returns a fault.Refused error if the change breaks the rule wherever its new pods are
-// scheduled. It does not check a scale-up that also repairs a validator. CheckBeforeStaking checks that scale-up later,
-// and lets the repair pass.
+// CheckBeforeScheduling returns a fault.Refused error if the change would violate spec.safety.survive no matter where
+// its new pods are scheduled. It skips a scale-up that also brings back a failed validator, because a refusal would
+// block that repair. CheckBeforeStaking later checks the new validators of such a scale-up.
 func (m SetChange) CheckBeforeScheduling() error {
 	needsRepair := func(validator census.Validator) bool {
 		return m.Desired.Has(validator.Ordinal) &&
@@ -110,10 +113,10 @@ func (m SetChange) CheckBeforeScheduling() error {
 		return nil
 	}
 	after := m.ResultingSet()
-	for i, holder := range after.Validators {
-		if holder.IsSigning && holder.Node == "" { // assume the best case for an unscheduled pod: its own Kubernetes node and zone
-			ownDomain := "of " + holder.Name
-			after.Validators[i].Location = domains.Location{Node: ownDomain, Zone: ownDomain, Cluster: holder.Cluster}
+	for i, member := range after.Validators {
+		if member.IsSigning && member.Node == "" { // assume the best case for an unscheduled pod: its own Kubernetes node and zone
+			ownDomain := "of " + member.Name
+			after.Validators[i].Location = domains.Location{Node: ownDomain, Zone: ownDomain, Cluster: member.Cluster}
 		}
 	}
 	return m.checkSurvival(after, remedy.ChooseCount.WithText("choose other validators or another count").Advice())
@@ -125,11 +128,13 @@ func (m SetChange) CheckBeforeStaking() error {
 	if !m.IsSubjectToRule() {
 		return nil
 	}
-	return m.checkSurvival(m.ResultingSet(), remedy.New("the new pods keep running without a stake: move them, or %s", remedy.ChooseCount.WithText("undo the change")))
+	return m.checkSurvival(m.ResultingSet(),
+		remedy.New("the new pods keep running without a stake: move them, or %s", remedy.ChooseCount.WithText("undo the change")))
 }
 
 // checkSurvival returns an error if the chain with the given set would not survive the loss of one failure domain, and
-// the change makes that worse. alternative is the advice for that error.
+// less of the voting power would keep signing after that loss than without the change. alternative tells the user what
+// to do instead.
 func (m SetChange) checkSurvival(set domains.Placement, alternative remedy.Advice) error {
 	kind := m.Network.Spec.Safety.Survive
 	before, after := m.Census.PlacementIgnoringMissedVotes().DistributionBy(kind), set.DistributionBy(kind)

@@ -84,7 +84,8 @@ func (p *Plan) writeBatches(w io.Writer) error {
 		if p.Pause != nil && !batch.During.HasQuorum() {
 			during = "paused"
 		}
-		fmt.Fprintf(table, "%d\t%s\t%s\t%s\t%s\n", i+1, strings.Join(batch.namesAmong(pods), ", "), formatMargin(batch.Before), during, formatMargin(batch.After))
+		fmt.Fprintf(table, "%d\t%s\t%s\t%s\t%s\n", i+1, strings.Join(batch.namesAmong(pods), ", "),
+			formatMargin(batch.Before), during, formatMargin(batch.After))
 	}
 	return table.Flush()
 }

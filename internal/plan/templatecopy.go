@@ -22,7 +22,7 @@ func CheckStartTemplate(vnet *v1alpha1.ValidatorNetwork, states *workload.NodeSt
 	if states.CopySourceImage == "" || control.Disabled("staged-copy") {
 		return nil
 	}
-	sourceNodes := slices.DeleteFunc(states.ExpectedValidators(),
+	nodesOfCopiedSet := slices.DeleteFunc(states.ExpectedValidators(),
 		func(ordinal int) bool { return states.Layout.StatefulSetName(ordinal) != vnet.Spec.Workload.Template })
 	runningImages := map[string]bool{}
 	for _, pod := range states.Pods() {
@@ -30,9 +30,10 @@ func CheckStartTemplate(vnet *v1alpha1.ValidatorNetwork, states *workload.NodeSt
 	}
 	for _, ordinal := range ordinals {
 		set, image := states.Layout.StatefulSetName(ordinal), states.ByOrdinal[ordinal].TemplateImage
+		// Without an image, the validator has no StatefulSet yet, and would get a copy.
 		if image == "" {
 			set, image = vnet.Spec.Workload.Template, states.CopySourceImage
-			if rollout.NewPlanner(vnet, states).HasFailedTemplate(sourceNodes...) {
+			if rollout.NewPlanner(vnet, states).HasFailedTemplate(nodesOfCopiedSet...) {
 				return fault.New(fault.Refused, "%s cannot be started: a validator did not sign with the pod template that it would get from StatefulSet %s",
 					states.Layout.DisplayName(ordinal), set).
 					WithAdvice("%s, then %s", remedy.FixTemplate.WithText("fix or revert that pod template"), remedy.RunCommandAgain)
@@ -57,14 +58,14 @@ func CheckStartTemplate(vnet *v1alpha1.ValidatorNetwork, states *workload.NodeSt
 	return nil
 }
 
-// CheckIncomingTemplateDeployed returns an error if a validator that is handed over from another network would get a pod
-// template that is not deployed yet. That validator would be the first to test the template, and a handover cannot
-// be rolled back.
+// CheckIncomingTemplateDeployed returns an error if a validator whose consensus key moves here from another network
+// would get a pod template that is not deployed yet. That validator would be the first to test the template, and the
+// move of a key cannot be rolled back.
 func CheckIncomingTemplateDeployed(vnet *v1alpha1.ValidatorNetwork, states *workload.NodeStates, ordinal int) error {
-	sourceIsOutdated := func(o int) bool {
+	copiedSetHasUndeployedTemplate := func(o int) bool {
 		return states.Layout.StatefulSetName(o) == vnet.Spec.Workload.Template && states.ByOrdinal[o].IsOutdated
 	}
-	if states.ByOrdinal[ordinal].TemplateImage != "" || !slices.ContainsFunc(states.ExpectedValidators(), sourceIsOutdated) {
+	if states.ByOrdinal[ordinal].TemplateImage != "" || !slices.ContainsFunc(states.ExpectedValidators(), copiedSetHasUndeployedTemplate) {
 		return nil
 	}
 	return fault.New(fault.Refused, "%s would get the pending pod template of StatefulSet %s, with which no validator has signed",

@@ -51,7 +51,8 @@ func (p *Plan) noRollback() bool {
 		p.RollingRestart != nil && p.RollingRestart.NoRollback
 }
 
-// retryValues recovers a run's parameters from its record; nil if the record lacks them.
+// retryValues reconstructs a run's parameters from the operation in the status; nil if the status lacks them. source
+// specifies which parameters the operation's command needs.
 func retryValues(source operation.RetrySource, op *v1alpha1.Operation, order roster.Layout) operation.Values {
 	if source == operation.RetryCount {
 		return operation.Values{operation.ParamValidators: strconv.Itoa(int(op.Validators))}
@@ -120,7 +121,8 @@ func (p *Plan) image() string {
 	return ""
 }
 
-// retryValues returns the parameters that repeat a key handover. It omits oldIsStopped, which only a user can confirm.
+// retryValues returns the parameters that repeat a key handover. It omits the parameter oldIsStopped, because only a
+// user can confirm that the previous signer is still stopped.
 func (m *KeyHandover) retryValues(order roster.Layout) operation.Values {
 	if m == nil {
 		return nil

@@ -31,9 +31,9 @@ func FinishCommand(kind v1alpha1.TransitionKind, name string) remedy.Command {
 // removed since. A shared StatefulSet keeps its pod, but nothing depends on that pod.
 func IsTransitionObsolete(observed *census.Census, ordinal int, pending *v1alpha1.Transition) bool {
 	validator, order := observed.Get(ordinal), observed.NodeStates.Layout
-	// Only two kinds can be obsolete: a transition that needs nothing but a working pod, and a handover whose previous
-	// signer has stopped. In any other transition, a key must still stop signing, or a request to the node must be
-	// withdrawn.
+	// Only two kinds can be obsolete: a transition that needs nothing but a working pod, and a handover (the move of a
+	// key to another signer) whose previous signer has stopped. In any other transition, a key must still stop signing,
+	// or a request to the node must be withdrawn.
 	previousSignerStopped := pending.Kind == v1alpha1.TransitionHandover && pending.ToCluster == "" && pending.MinSigningHeight > 0
 	unstaked := validator != nil && validator.SetEntry == nil && !validator.IsStaked()
 	removed := unstaked && slices.Contains(order.ListedRetiredNames(), order.Name(order.ValidatorOf(ordinal)))
@@ -41,8 +41,8 @@ func IsTransitionObsolete(observed *census.Census, ordinal int, pending *v1alpha
 		pending.Stalled != "" && removed
 }
 
-// CanResumeTransition reports whether a stalled transition can continue, because its validator works again
-// or is gone.
+// CanResumeTransition reports whether a stalled transition can continue, for example because its validator works again
+// or was removed. pending is the transition's record.
 func CanResumeTransition(observed *census.Census, ordinal int, pending *v1alpha1.Transition) bool {
 	validator, state := observed.Get(ordinal), observed.NodeStates.ByOrdinal[ordinal]
 	switch {
@@ -80,9 +80,9 @@ func KeyChanged(entry *v1alpha1.RosterEntry, pending *v1alpha1.Transition) bool 
 		entry.Address == pending.ToKey && entry.RemoteSigner == pending.RemoteSigner
 }
 
-// RequireUnjailed returns an error if a validator is jailed after its key has moved or changed. The earlier checks can
-// miss that: outside the consensus set, they only verify that the node has the key and is synced. change says in the
-// message what has happened to the key.
+// RequireUnjailed returns an error if a validator is jailed after its key has moved or changed. The verification of a
+// key change can miss that: for a validator outside the consensus set, it only requires that the node has the key and
+// is synced. change completes the message "the key of NAME ...".
 func RequireUnjailed(observed *census.Census, ordinal int, change string) error {
 	if validator := observed.Get(ordinal); validator == nil || validator.StakingRecord.Status != chain.Jailed {
 		return nil

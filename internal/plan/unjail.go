@@ -19,19 +19,19 @@ import (
 // MakeUnjail plans the return of one validator to the consensus set. If the validator is not jailed, the plan has no
 // transaction, and only its signatures are verified.
 func MakeUnjail(observed *census.Census, desired roster.Ordinals, ordinal int) (*Plan, error) {
-	validator, title := observed.Get(ordinal), observed.DisplayName(ordinal)
+	validator, displayName := observed.Get(ordinal), observed.DisplayName(ordinal)
 	switch {
 	case validator == nil || !desired.Has(ordinal):
-		return nil, fault.New(fault.Refused, "%s is not a member of the network", title).WithAdvice("list the members: %s", remedy.Status())
+		return nil, fault.New(fault.Refused, "%s is not a member of the network", displayName).WithAdvice("list the members: %s", remedy.Status())
 	case validator.HasMovedKey():
-		return nil, fault.New(fault.Refused, "another network has the key of %s", title).
+		return nil, fault.New(fault.Refused, "another network has the key of %s", displayName).
 			WithAdvice("run %s in that network", remedy.Unjail("NAME").WithoutCallerFlags())
 	case validator.StakingRecord.Status == chain.Tombstoned:
 		return nil, tombstonedError(observed.NodeStates.Layout, ordinal)
 	case !validator.IsStaked() && validator.StakingRecord.Stakeless:
-		return nil, chain.StakelessChainError("unjail " + title)
+		return nil, chain.StakelessChainError("unjail " + displayName)
 	case !validator.IsStaked():
-		return nil, fault.New(fault.Refused, "%s is not jailed: it has no stake", title).WithAdvice("stake it: %s", remedy.Scale(len(desired)))
+		return nil, fault.New(fault.Refused, "%s is not jailed: it has no stake", displayName).WithAdvice("stake it: %s", remedy.Scale(len(desired)))
 	}
 	p := &Plan{
 		Operation:    operation.Unjail,
@@ -69,7 +69,8 @@ func RequireSynced(observed *census.Census, validator *census.Validator) error {
 		Because("%s", problem)
 	if reason == census.ReasonPodCrashing { // waiting does not help
 		return refusal.WithAdvice("%s and run %s, or, if its log shows damaged chain data: %s",
-			remedy.FixNode.WithText("fix the pod"), remedy.Roll(observed.NodeStates.Layout.Name(validator.Ordinal)), remedy.Resync(observed.NodeStates.Layout.Name(validator.Ordinal)))
+			remedy.FixNode.WithText("fix the pod"), remedy.Roll(observed.NodeStates.Layout.Name(validator.Ordinal)),
+			remedy.Resync(observed.NodeStates.Layout.Name(validator.Ordinal)))
 	}
 	return refusal.WithAdvice("wait until %s shows the node as synced, and %s; if the node makes no progress, restart it: %s",
 		remedy.Status(), remedy.RunCommandAgain, remedy.Roll(observed.NodeStates.Layout.Name(validator.Ordinal)))
@@ -127,7 +128,8 @@ func FailedJoins(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, valid
 		switch {
 		case op.Phase == v1alpha1.OperationSucceeded || validator.Pod == nil || op.FinishedAt.Before(&validator.Pod.CreationTimestamp):
 			return failed, refused
-		case op.Step == "verify-consensus" && network.FailedBecauseOf(op, observed.NodeStates.Layout.Name(validator.Ordinal), observed.DisplayName(validator.Ordinal)):
+		case op.Step == "verify-consensus" &&
+			network.FailedBecauseOf(op, observed.NodeStates.Layout.Name(validator.Ordinal), observed.DisplayName(validator.Ordinal)):
 			failed++
 		case op.Step == "stake" && op.Failure != nil && op.Failure.Reason == fault.Refused.String():
 			refused++
@@ -136,9 +138,9 @@ func FailedJoins(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, valid
 	return failed, refused
 }
 
-// CheckNoPendingFix returns an error for unjailing a validator while a newer pod template is pending, if its pod has
-// failed to sign or has a template that is known to fail. The newer template is the likely fix, and another jailing
-// would slash the stake again.
+// CheckNoPendingFix refuses to unjail a validator whose pod lacks the newest pod template, in two cases: the
+// validator's pod has already failed to sign, or it runs a template that is known to fail. The newer template is the
+// likely fix, and another jailing would slash the stake again.
 func CheckNoPendingFix(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, validator *census.Validator) error {
 	state := observed.NodeStates.ByOrdinal[validator.Ordinal]
 	if state.IsOutdated && network.IsRevisionFailed(vnet, state.PodRevision) {
@@ -150,5 +152,6 @@ func CheckNoPendingFix(vnet *v1alpha1.ValidatorNetwork, observed *census.Census,
 	}
 	return fault.New(fault.Refused, "the pod of %s did not sign after it had joined, and lacks the current pod template",
 		observed.DisplayName(validator.Ordinal)).
-		WithAdvice("%s, or deploy it first: %s", remedy.FixTemplate.WithText("revert the template"), remedy.Roll(observed.NodeStates.Layout.Name(validator.Ordinal)))
+		WithAdvice("%s, or deploy it first: %s", remedy.FixTemplate.WithText("revert the template"),
+			remedy.Roll(observed.NodeStates.Layout.Name(validator.Ordinal)))
 }

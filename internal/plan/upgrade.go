@@ -18,8 +18,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// Upgrade describes a chain upgrade. It is stored in the status, because x/upgrade no longer reports the plan
-// after its height.
+// Upgrade describes a chain upgrade. It is stored in the status, because x/upgrade no longer reports an upgrade once
+// the chain has passed its height.
 type Upgrade struct {
 	chain.Upgrade
 	// Image is the image to write into the pod template; empty if the template already has it.
@@ -76,8 +76,8 @@ func (a UpgradeSelection) Select() (chain.Upgrade, error) {
 			"to deploy a pod template that needs no upgrade height, run: %s", remedy.Roll())
 }
 
-// MakeUpgrade plans an upgrade of the nodes in scope. A pod is replaced if it lacks image or the current pod template.
-// image may be empty. hasBegun is true if an earlier run has started the upgrade.
+// MakeUpgrade plans an upgrade of the nodes that scope lists. A pod is replaced if it lacks the given image, which can
+// be empty, or the current pod template. hasBegun is true if an earlier run has started the upgrade.
 func MakeUpgrade(observed *census.Census, scope roster.Ordinals, upgrade chain.Upgrade, hasBegun bool, image string) (*Plan, error) {
 	details := &Upgrade{Upgrade: upgrade, RequestedImage: image, UsesSpecUpgrades: true, TotalPower: observed.Power.Total,
 		cosmovisorWarnings: CosmovisorWarnings(observed.NodeStates, scope)}
@@ -185,6 +185,8 @@ func (p *Plan) KeepsPods() bool {
 	return p.Operation == operation.Upgrade && p.RollingRestart.Upgrade.SwitchesInPlace
 }
 
+// stagingAdvice returns the part of an error message that explains whether the new image can be put into the pod
+// template in advance.
 func stagingAdvice(order roster.Layout) string {
 	if order.HasDeployments() {
 		return "and do not put it in a Deployment, which would start it immediately"
@@ -192,7 +194,8 @@ func stagingAdvice(order roster.Layout) string {
 	return "or put it in the pod template, which is not deployed before the height"
 }
 
-// IsSameUpgradeAs reports whether p is the same upgrade as an earlier plan, which may be nil, and has no new warning.
+// IsSameUpgradeAs reports whether p plans the same upgrade as an earlier plan, and adds no warning to it. earlier may
+// be nil.
 func (p *Plan) IsSameUpgradeAs(earlier *Plan) bool {
 	if earlier == nil || p.Operation != operation.Upgrade || earlier.Operation != operation.Upgrade {
 		return false

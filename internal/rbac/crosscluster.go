@@ -22,7 +22,7 @@ func CrossClusterGrant(namespace string) (Grant, error) {
 	rules, err := SharedRules()
 	// Only Argo's executor needs workflowtaskresults, and it uses the ServiceAccount of its own pod.
 	rules = slices.DeleteFunc(rules, func(r rbacv1.PolicyRule) bool { return slices.Contains(r.Resources, "workflowtaskresults") })
-	rules = append(rules, ruleForAllObjects(v1alpha1.GroupVersion.Group, v1alpha1.NetworkResource.Resource, "create")) // to create a missing replica
+	rules = append(rules, ruleForAllObjects(v1alpha1.GroupVersion.Group, v1alpha1.NetworkResource.Resource, "create")) // for a missing copy of the network
 	return newGrant(CrossClusterAccount, namespace, rules, []string{CrossClusterAccount}), err
 }
 
@@ -42,9 +42,9 @@ func ruleForAllObjects(group, resource string, verbs ...string) rbacv1.PolicyRul
 	return rbacv1.PolicyRule{APIGroups: []string{group}, Resources: []string{resource}, Verbs: verbs}
 }
 
-// ClustersNeedingRole returns the clusters that need a network's Role. For a network in a single cluster, it returns
-// one empty name. All clusters get the same Role, because a validator keeps the names of its objects when it moves to
-// another cluster.
+// ClustersNeedingRole returns the clusters that need a network's Role. For a network in a single cluster, it returns a
+// list with only "", which stands for the local cluster. All clusters get the same Role, because a validator keeps the
+// names of its objects when it moves to another cluster.
 func ClustersNeedingRole(vnet *v1alpha1.ValidatorNetwork) []string {
 	if vnet.Spec.Clusters == nil || !roster.LayoutOf(vnet).IsMultiCluster() {
 		return []string{""}

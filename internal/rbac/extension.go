@@ -14,8 +14,8 @@ import (
 // additional validators. existing are the Role's rules, and ordinals are the indexes of the new validators in the
 // network. Each returned rule has one resource and one verb.
 //
-// It only extends permissions that the Role already has to further object names. If the Role grants a permission on no
-// object at all, its author has withheld that permission on purpose.
+// It only extends permissions that the Role already has to further object names. A permission that the Role lacks
+// entirely is not added, because the Role's author is assumed to have withheld it on purpose.
 func RulesToAdd(existing []rbacv1.PolicyRule, vnet *v1alpha1.ValidatorNetwork, order roster.Layout, ordinals []int) (added []rbacv1.PolicyRule) {
 	_, missing := validation.Covers(existing, append(RulesForValidators(vnet, order, ordinals), optionalRules(order, ordinals)...))
 	for _, rule := range missing {

@@ -81,8 +81,8 @@ func newGrant(name, namespace string, rules []rbacv1.PolicyRule, accounts []stri
 // possibleValidators returns the ordinals (indexes in the network) of all nodes that an operation may affect, as long
 // as the user does not change the names or limits in the network's spec.
 func possibleValidators(vnet *v1alpha1.ValidatorNetwork, order roster.Layout) roster.Ordinals {
-	// One more than the maximum is needed, because a replacement starts before the validator that it replaces is
-	// removed.
+	// One more than the maximum is needed, because when a validator is replaced, the new validator starts before the
+	// old validator is removed.
 	ordinals, _ := order.ValidatorsForCount(cmp.Or(int(vnet.Spec.Safety.MaxValidators), defaultMaxValidators) + 1) // an explicit list of names may be shorter
 	for _, entry := range vnet.Status.Roster {
 		ordinals = append(ordinals, int(entry.Ordinal))
@@ -120,7 +120,8 @@ func RulesForValidators(vnet *v1alpha1.ValidatorNetwork, order roster.Layout, or
 	}
 	deploymentRules := ruleForNames("apps", "deployments", deployments, "patch")
 	if len(deploymentRules) > 0 { // a Deployment's revisions are in ReplicaSets, whose names are not known in advance
-		deploymentRules = append(deploymentRules, ruleForAllObjects("apps", "deployments", "get", "list"), ruleForAllObjects("apps", "replicasets", "get", "list"))
+		deploymentRules = append(deploymentRules,
+			ruleForAllObjects("apps", "deployments", "get", "list"), ruleForAllObjects("apps", "replicasets", "get", "list"))
 	}
 	return slices.Concat(
 		ruleForNames("apps", "statefulsets", statefulSets, "patch"),
@@ -132,8 +133,9 @@ func RulesForValidators(vnet *v1alpha1.ValidatorNetwork, order roster.Layout, or
 }
 
 // optionalRules returns the permissions with which an operation pulls images in advance, and checks the objects that a
-// pod refers to. Some are not restricted by name: RBAC cannot do that for create, and generated ConfigMaps change their
-// names. That adds no privilege, because permission to patch a StatefulSet already allows running any pod.
+// pod refers to. Some of these permissions apply to all objects of a kind, because RBAC cannot restrict the verb create
+// by name, and the names of generated ConfigMaps change. That adds no privilege, because permission to patch a
+// StatefulSet already allows running any pod.
 func optionalRules(order roster.Layout, ordinals []int) []rbacv1.PolicyRule {
 	var pods []string
 	for _, ordinal := range ordinals {

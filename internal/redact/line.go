@@ -14,9 +14,9 @@ const MaxLineLength = 400
 
 var (
 	escapeSequence = regexp.MustCompile(`\x1b\[[0-9;?]*[a-zA-Z]`)
-	// labeledCredentialPattern matches a credential after a label such as "token=". Only Line removes these values. Text keeps them,
-	// because Text is applied to Rollcall's own logs, where "token=" is followed by a lock's sequence number and
-	// "secret=" by the name of a Secret.
+	// labeledCredentialPattern matches a credential after a label such as "token=". Only Line removes these values. The
+	// function Text keeps them, because it is applied to Rollcall's own logs, where "token=" is followed by a lock's
+	// sequence number and "secret=" by the name of a Secret.
 	labeledCredentialPattern = regexp.MustCompile(`(?i)((?:token|secret|pass(?:word|wd|phrase)|(?:api|access|secret|priv|private)[-_]?key)(?: ?= ?|\\?": ?)|` +
 		`--[\w-]*(?:token|secret|password|passphrase|api-key) |[-_](?:token|secret): |authorization: \w+ )(?:\\?"[^"]*"|'[^']*'|\S+)`)
 	// Go prints a key of type []byte as decimal numbers.

@@ -62,8 +62,8 @@ func hostOnly(url string) string {
 	return scheme + rest
 }
 
-// minMnemonicWords is the shortest run of BIP 39 words that is removed. Prose rarely has more than four such words in a
-// row, because the list lacks words such as "the" and "is".
+// minMnemonicWords is how many consecutive words from the BIP 39 word list count as a mnemonic. Prose rarely has more
+// than four such words in a row, because that list lacks words such as "the" and "is".
 const minMnemonicWords = 8
 
 // withoutMnemonics replaces each run of at least minMnemonicWords BIP 39 words with Placeholder.

@@ -10,17 +10,18 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// This file decides whether a repair that has run before runs again, backs off or stalls. A repair is an operation that
-// the reconcile step starts to remove drift. A stalled repair needs a user. Reconcile runs from a CronJob, or
-// continuously in a Deployment called the watcher.
+// This file decides whether a repair that has run before runs again, is delayed, or is reported as stalled. A repair is
+// an operation that the reconcile step starts to remove drift. A stalled repair needs a user. Reconcile runs from a
+// CronJob, or continuously in a Deployment called the watcher.
 
 const (
-	// stallAfterRuns is the number of runs with equal inputs after which a user must act.
+	// stallAfterRuns is how often a repair runs with unchanged inputs (see identifyWork) before it counts as stalled.
 	stallAfterRuns = 2
-	// deferralPeriod is how long a stalled repair is postponed if its runs hold the network's lock while they wait. The
-	// pause lets a user take the lock.
+	// deferralPeriod is how long a stalled repair is postponed if its last run was slow. Each run holds the network's
+	// lock, so without this pause a user could hardly start an operation.
 	deferralPeriod = 10 * time.Minute
 
+	// The backoff starts at firstBackoff, and doubles with each run up to maxBackoff.
 	firstBackoff = 2 * time.Second
 	maxBackoff   = 5 * time.Minute
 	// maxUrgentBackoff is the maximum backoff for resumed or urgent work, whose delay can keep the chain halted.
@@ -41,8 +42,8 @@ type retryDecision struct {
 	backoff time.Duration
 }
 
-// decideRetry decides from the earlier attempts when a repair may run again. No other code stalls a repair. An
-// urgent repair is never deferred.
+// decideRetry decides from the earlier attempts when a repair may run again. No other code marks a repair as stalled.
+// An urgent repair is never deferred.
 func decideRetry(attempt v1alpha1.Attempt, repair *Repair, urgent bool, now time.Time) retryDecision {
 	if attempt.Count == 0 || attempt.FinishedAt == nil {
 		return retryDecision{}
@@ -64,6 +65,7 @@ func decideRetry(attempt v1alpha1.Attempt, repair *Repair, urgent bool, now time
 	return result
 }
 
+// retryOf returns the record of a repair's earlier runs, and the decision about its next run.
 func (f *finder) retryOf(repair *Repair) (v1alpha1.Attempt, retryDecision) {
 	attempt := network.AttemptOf(f.vnet, f.identifyWork(repair))
 	return attempt, decideRetry(attempt, repair, f.isUrgent(repair), f.options.Now)
@@ -91,7 +93,7 @@ func (f *finder) backoff(repair *Repair) time.Duration {
 	return retry.backoff
 }
 
-// setRetrySchedule completes the report for the chosen repair.
+// setRetrySchedule adds the chosen repair's ID and backoff to the report.
 func (f *finder) setRetrySchedule() {
 	if f.Repair != nil {
 		f.Work, f.Backoff = f.identifyWork(f.Repair), f.backoff(f.Repair)

@@ -42,7 +42,7 @@ func (f *finder) reportClusters() {
 	}
 }
 
-// isUnreadable reports whether a node is needed, and its cluster cannot be read.
+// isUnreadable reports whether a chain node should have a pod, but its cluster cannot be read.
 func (f *finder) isUnreadable(ordinal int) bool {
 	return f.observed != nil && f.observed.NodeStates.ByOrdinal[ordinal].ClusterErr != nil && f.observed.NodeStates.ByOrdinal[ordinal].ExpectsPod
 }

@@ -31,25 +31,25 @@ type Kind string
 
 // The kinds of differences.
 const (
-	DesiredCountChanged Kind = "WishChanged"     // the desired count differs from that of the last operation
-	ReplicasChanged     Kind = "ReplicasChanged" // the StatefulSet was scaled by another client
-	OutOfBounds         Kind = "OutOfBounds"     // the StatefulSet has fewer or more pods than safety allows
-	NotStaked           Kind = "NotStaked"       // runs, but has no stake
-	StakedButNotDesired Kind = "StakedButGone"   // has a stake, but is no longer desired
-	Jailed              Kind = "Jailed"
-	Tombstoned          Kind = "Tombstoned"
-	OutsideActiveSet    Kind = "OutsideActiveSet" // staked, but the chain's maximum of validators is reached
-	NotSigning          Kind = "Silent"           // in the consensus set and running, but doesn't sign
-	PodMissing          Kind = "PodMissing"
-	PodStuck            Kind = "PodStuck"         // can't start by itself
-	ExternalValidator   Kind = "ForeignValidator" // in the consensus set, but not managed by this network
+	DesiredCountChanged Kind = "WishChanged"      // the desired count differs from that of the last operation
+	ReplicasChanged     Kind = "ReplicasChanged"  // the StatefulSet was scaled by another client
+	OutOfBounds         Kind = "OutOfBounds"      // the StatefulSet has fewer or more pods than spec.safety or the quorum allows
+	NotStaked           Kind = "NotStaked"        // a desired validator runs, but has no stake
+	StakedButNotDesired Kind = "StakedButGone"    // a validator has a stake, but is no longer desired
+	Jailed              Kind = "Jailed"           // the chain has jailed a desired validator
+	Tombstoned          Kind = "Tombstoned"       // a desired validator is banned permanently for double signing
+	OutsideActiveSet    Kind = "OutsideActiveSet" // a validator is staked, but the chain's active set is full
+	NotSigning          Kind = "Silent"           // a validator is in the consensus set and runs, but does not sign
+	PodMissing          Kind = "PodMissing"       // a desired validator has no pod
+	PodStuck            Kind = "PodStuck"         // a pod crashes, cannot start or does not terminate
+	ExternalValidator   Kind = "ForeignValidator" // the consensus set has a validator that this network does not manage
 	StateLost           Kind = "StateLost"        // the status lacks validators that are in consensus
 	RunDied             Kind = "RunDied"          // an operation's run ended without reporting a result
 	TemplatePending     Kind = "TemplateWaits"    // pods lack their StatefulSet's current template, and its rollout is paused
 
 	TransitionPending  Kind = "TransitionPending"  // a restart or key change is not verified, and no run continues it
 	MixedRevisions     Kind = "MixedRevisions"     // a lost pod would be recreated from an earlier revision
-	StrategyOverridden Kind = "StrategyOverridden" // a StatefulSet still has the OnDelete that a run has set
+	StrategyOverridden Kind = "StrategyOverridden" // a StatefulSet still has the OnDelete strategy that a run has set
 	RolloutUnpaused    Kind = "RolloutUnpaused"    // Kubernetes would deploy a template, although spec.drift.templates is set
 	NodeLost           Kind = "NodeLost"           // the Kubernetes node of a validator's pod does not respond
 	UpgradePending     Kind = "UpgradePending"     // the height of an entry of spec.upgrades is near
@@ -58,7 +58,8 @@ const (
 
 // Kinds lists every kind.
 var Kinds = []Kind{
-	DesiredCountChanged, ReplicasChanged, OutOfBounds, NotStaked, StakedButNotDesired, Jailed, Tombstoned, OutsideActiveSet, NotSigning, PodMissing, PodStuck, ExternalValidator, StateLost, RunDied, TemplatePending,
+	DesiredCountChanged, ReplicasChanged, OutOfBounds, NotStaked, StakedButNotDesired, Jailed, Tombstoned, OutsideActiveSet, NotSigning,
+	PodMissing, PodStuck, ExternalValidator, StateLost, RunDied, TemplatePending,
 	OrderChanged, OrderContradicted, Halted, TransitionPending, MixedRevisions, StrategyOverridden, UpgradePending, UpgradeIncomplete,
 	Diverged, HaltHeightPending, NodeLost, TransactionPending, ClusterUnknown, ClusterChanged, RestartRefused, FollowerDown, RolloutUnpaused,
 	KeyMismatch,
@@ -69,8 +70,8 @@ type Options struct {
 	// MaxChanges is the maximum number of validators that one repair may change. It does not apply to a roll (a
 	// rolling restart), which restarts one validator at a time.
 	MaxChanges int
-	// DeadRunCause describes how a run ended that has died and still holds the network's lock; empty if the lock is
-	// free.
+	// DeadRunCause is set if a run (a Workflow or Job) has died without releasing the network's lock, and describes how
+	// that run ended. It is empty if the lock is free.
 	DeadRunCause string
 	// Token is the highest fencing token that the network's lock has issued. It is 0 if no operation has ever run.
 	Token           int64
@@ -79,8 +80,8 @@ type Options struct {
 	Now             time.Time
 	// NodeStates are the pods and workloads, for use when the chain cannot be queried; nil if they are unknown.
 	NodeStates *workload.NodeStates
-	// IsContinuous is true if reconcile runs continuously instead of from a CronJob. It must then back off between the
-	// runs of a repair.
+	// IsContinuous is true if reconcile runs continuously instead of from a CronJob. Reconcile must then back off
+	// between the runs of a repair.
 	IsContinuous bool
 }
 
@@ -92,12 +93,12 @@ type finder struct {
 	Report
 	order   roster.Layout
 	desired roster.Ordinals // the validators that the network should have
-	// blockedPods are the validators whose lost pods an OrderedReady StatefulSet does not recreate, because a lower pod
-	// is not ready.
+	// blockedPods are the validators whose lost pods an OrderedReady StatefulSet does not recreate, because a pod with
+	// a lower ordinal is not ready.
 	blockedPods roster.Ordinals
 	// toAdd and toRemove are the ordinals that a scale-up or a scale-down would change.
 	toAdd, toRemove map[int]bool
-	// repairNeeded is true when an operation is to run even if no validator changes.
+	// repairNeeded is true if an operation must run even when toAdd and toRemove are empty.
 	repairNeeded bool
 	// scaleUpBlockers are reasons why a scale-up can't succeed.
 	scaleUpBlockers []remedy.Advice
@@ -119,6 +120,7 @@ func Find(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, options Opti
 	for i := range observed.Validators {
 		f.reportValidator(&observed.Validators[i])
 	}
+	// External validators count as drift only once. If they were already reported, the loop below skips all of them.
 	if externalReported(vnet) {
 		f.ExternalValidators = len(observed.UnmanagedValidators)
 	}
@@ -163,8 +165,8 @@ func (f *finder) reportDueUpgrade() {
 	}
 }
 
-// externalNote stays in the message of the Drifted condition after external validators were reported once. Its prefix
-// shows every Rollcall release, including older releases, that they need not be reported again.
+// externalNote stays in the message of the Drifted condition after external validators were reported once. Every
+// Rollcall release, including older releases, looks for this prefix, and then does not report the validators again.
 const externalNote = string(ExternalValidator) + ": the consensus set also has external validators, which are ignored"
 
 // legacyExternalNote is the note that earlier releases stored instead of externalNote.
@@ -185,8 +187,8 @@ func (f *finder) addForUser(kind Kind, subject, observation string, finding cens
 	f.Differences = append(f.Differences, Difference{kind, subject, observation, remedy.New("not repaired: %s", finding.FullAdvice()), finding.FullAdvice()})
 }
 
-// actionByPolicy returns the action to report for a difference. That is action, unless the drift policy only reports
-// differences.
+// actionByPolicy returns the action to report for a difference. It returns the given action, unless spec.drift.policy
+// is "report", under which nothing is repaired.
 func (f *finder) actionByPolicy(action string) remedy.Advice {
 	if f.vnet.Spec.Drift.Policy == v1alpha1.DriftReport {
 		return remedy.Text("reported only (drift policy is report)")
@@ -219,8 +221,8 @@ func (f *finder) compareStatus() {
 
 // reportDeadRun reports an operation whose run ended without a result.
 func (f *finder) reportDeadRun(op *v1alpha1.Operation) {
-	title := plan.Title(op)
-	observation := fmt.Sprintf("%s by %s ended unexpectedly in step %s", title, op.User, op.Step)
+	headline := plan.Title(op)
+	observation := fmt.Sprintf("%s by %s ended unexpectedly in step %s", headline, op.User, op.Step)
 	if f.options.DeadRunCause != "" {
 		observation += ": " + f.options.DeadRunCause + ", and still holds the lock"
 	}
@@ -243,8 +245,8 @@ func needsResumption(op *v1alpha1.Operation) bool {
 }
 
 // FindWithoutChain is the counterpart of Find for a chain that cannot be queried. It reports only the work that must
-// continue nevertheless; ok is false if there is no such work. For example, at an upgrade height the previous binary
-// may not start, and a restarting validator may be the only node.
+// continue nevertheless; ok is false if there is no such work. Such work can be the very reason why no node responds:
+// the previous binary can fail to start at an upgrade height, or the only node can be in the middle of a restart.
 func FindWithoutChain(vnet *v1alpha1.ValidatorNetwork, options Options) (report Report, ok bool) {
 	f := &finder{vnet: vnet, options: options, Report: Report{TargetCount: int(network.TargetCount(vnet, network.CountInputs{}))}}
 	if op := vnet.Status.LastOperation; needsResumption(op) && operation.Get(op.Type).WaitsForHeight && vnet.Spec.Drift.Policy != v1alpha1.DriftReport {
@@ -311,7 +313,7 @@ func (f *finder) selectRepair() {
 	}
 }
 
-// scaleUpBlocked reports whether r is a scale-up that cannot succeed. It is false if the scale-up would start pods
+// scaleUpBlocked reports whether repair is a scale-up that cannot succeed. It is false if the scale-up would start pods
 // that a halted chain needs.
 func (f *finder) scaleUpBlocked(repair *Repair) bool {
 	return operation.Get(repair.Operation).OnlyStakes() && len(f.scaleUpBlockers) > 0 && !plan.IsHaltedWithMissingPods(f.vnet, f.observed, f.desired)

@@ -21,8 +21,8 @@ func (f *finder) reportFollowers() {
 	for _, follower := range f.observed.Followers() {
 		finding := f.observed.Finding(f.vnet, follower)
 		observation := "does not follow the chain: " + finding.Message
-		switch misfit, _ := f.observed.FollowerMisconfiguration(follower); {
-		case misfit != "":
+		switch misconfiguration, _ := f.observed.FollowerMisconfiguration(follower); {
+		case misconfiguration != "":
 			f.addForUser(FollowerDown, finding.Node, "is no follower of this chain: "+finding.Message, finding)
 		case finding.State != census.Down:
 		case f.followerWaitReason(follower) != "":
@@ -47,8 +47,8 @@ func (f *finder) followerWaitReason(follower census.Validator) string {
 	return ""
 }
 
-// nextToRoll returns the nodes whose pending pod templates are deployed next: the validators if any of them is
-// outdated, and otherwise the healthy followers.
+// nextToRoll returns the nodes that the next rolling restart would update: the validators if any of them lacks its
+// current pod template, and otherwise the healthy followers.
 func (f *finder) nextToRoll() roster.Ordinals {
 	if validators := plan.NodesToUpdate(f.vnet, f.observed, f.desired); slices.ContainsFunc(validators,
 		func(ordinal int) bool { return f.observed.NodeStates.ByOrdinal[ordinal].IsOutdated }) {

@@ -12,8 +12,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// Rollcall stops retrying a repair that has failed twice with the same inputs. This file defines those inputs, and
-// hashes them.
+// If a repair has run twice with the same inputs and is still needed, Rollcall asks a user for help, and retries less
+// often. This file defines those inputs, and hashes them.
 
 // identifyWork identifies a repair by a digest of the inputs that could change its result, so that repeated attempts can
 // be counted. It omits what changes with every run or block, such as pod UIDs and the height of a running chain.
@@ -47,7 +47,8 @@ func (f *finder) digestFacts() []byte {
 
 // describeNode writes the state of one node into the digest.
 func (f *finder) describeNode(w io.Writer, ordinal int, state workload.NodeState) {
-	fmt.Fprintln(w, ordinal, state.ExpectsPod, state.ClusterErr == nil, state.Pod != nil, workload.IsReady(state.Pod), state.PodRevision, state.TemplateRevision)
+	fmt.Fprintln(w, ordinal, state.ExpectsPod, state.ClusterErr == nil, state.Pod != nil, workload.IsReady(state.Pod),
+		state.PodRevision, state.TemplateRevision)
 	if entry := network.RosterEntryOf(f.vnet, ordinal); entry != nil {
 		fmt.Fprintln(w, entry.KeyMismatch)
 	}

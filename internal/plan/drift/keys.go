@@ -6,8 +6,8 @@ import "github.com/rollcall-dev/rollcall/internal/census"
 // chain.
 const KeyMismatch = Kind(census.ReasonKeyMismatch)
 
-// reportKeyMismatches reports those validators. Their nodes still sign with the loaded key, but would lose it at a
-// restart.
+// reportKeyMismatches reports the validators whose Secret lacks their staked key. Their nodes still sign with the
+// loaded key, but would lose it at a restart.
 func (f *finder) reportKeyMismatches() {
 	for _, finding := range f.observed.KeyFindings(f.vnet) {
 		f.addForUser(KeyMismatch, finding.Node, "cannot be restarted: "+finding.Message, finding)

@@ -14,8 +14,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// The kinds of drift in which validators the network should have. status.members records the validators of the last
-// accepted plan. Before it exists, the desired count selects the first validators in the spec's order.
+// These kinds of drift concern the choice of the network's validators. status.members records the validators of the
+// last accepted plan. Before it exists, the desired count selects the first validators in the spec's order.
 const (
 	// OrderChanged means that an edit of spec.retired or spec.workload.names contradicts status.members.
 	OrderChanged Kind = "OrderChanged"
@@ -23,9 +23,9 @@ const (
 	OrderContradicted Kind = "OrderContradictsChain"
 )
 
-// reportUnverifiedOrder handles a network without status.members whose spec would move stake by accident. It reports
-// the difference, blocks the repair and returns true. The validators that have a stake then count as the desired
-// validators.
+// reportUnverifiedOrder checks a network that has no status.members yet. If applying the spec would stake or unstake a
+// validator by accident, it reports the difference, blocks the repair and returns true. The validators that have a
+// stake then count as the desired validators.
 func (f *finder) reportUnverifiedOrder(request network.DesiredCount, count, running int) bool {
 	if f.order.HasMembers() {
 		return false
@@ -43,7 +43,8 @@ func (f *finder) reportUnverifiedOrder(request network.DesiredCount, count, runn
 		return false
 	}
 	f.add(OrderContradicted, f.vnet.Kind+" "+f.vnet.Name, "has no accepted members, and "+observation, remedy.New("no stake is moved: %s", advice))
-	// With these values the only possible repair is a scale-up, which the entry in scaleUpBlockers prevents.
+	// Treat the current state as desired, so that selectRepair cannot choose a scale-down. The reason that is added to
+	// scaleUpBlockers below prevents a scale-up too.
 	f.TargetCount, f.desired, f.repairNeeded = running, staked, true
 	for _, validator := range f.observed.Validators {
 		if validator.IsStaked() {
@@ -54,8 +55,8 @@ func (f *finder) reportUnverifiedOrder(request network.DesiredCount, count, runn
 	return true
 }
 
-// reportMembership reports edits of the spec that contradict status.members. It also schedules the staking of a
-// replacement before the removal of the validator that it replaces.
+// reportMembership reports edits of the spec that contradict status.members. If a validator is being replaced, it also
+// adds the successor to f.toAdd, so that the successor is staked before the old validator is removed.
 func (f *finder) reportMembership() {
 	for _, ordinal := range f.order.SkippedValidators().Without(f.desired) {
 		name := f.order.Name(ordinal)

@@ -23,8 +23,8 @@ import (
 
 // Upgrades is the state of the chain's upgrades.
 type Upgrades struct {
-	// PlannedName names the chain's next upgrade, at Height; empty if there is none. IsDue is true if a run must start
-	// for that upgrade now.
+	// PlannedName and Height identify the chain's next upgrade. PlannedName is empty if there is none. IsDue is true if
+	// a run must start for that upgrade now.
 	PlannedName string
 	Height      int64
 	IsDue       bool
@@ -35,7 +35,8 @@ type Upgrades struct {
 	// run can make progress on that upgrade.
 	StartedName, RemainingWork string
 	CanProgress                bool
-	// HaltRefusal is why the next halt height of spec.upgrades must not be set; empty if it may.
+	// HaltRefusal explains why the next halt height in spec.upgrades must not be set on the nodes; empty if it can be
+	// set.
 	HaltRefusal remedy.Advice
 	// TemplateDeferReason explains why a pending pod template is not deployed: it may be meant for an upgrade that the
 	// chain has not planned yet. It is empty otherwise.
@@ -49,6 +50,7 @@ type Upgrades struct {
 func (f *finder) reportRequestedWork() (next *Repair) {
 	upgrades, next := f.options.Upgrades, f.reportTransitions()
 	roll, upgrade := f.resumeRepair(operation.Roll), f.resumeRepair(operation.Upgrade)
+	// A rolling restart is chosen below only if no other unfinished work comes first, and all clusters respond.
 	mayRoll := next == nil && f.clusterWaitReason() == ""
 	if upgrades.RemainingWork != "" {
 		action := remedy.Text("not repaired: check that node and its pod template")
@@ -78,8 +80,9 @@ func (f *finder) reportRequestedWork() (next *Repair) {
 
 // runsBeforeSetRepair reports whether unfinished requested work runs before the repair of the validator set.
 //
-// On a halted chain the repair goes first, because nothing can be verified until the pods are back. If the requested
-// work was refused last time, the repair goes first too, because it may restore the voting power that the work needs.
+// An upgrade always runs first. Otherwise, on a halted chain the repair goes first, because nothing can be verified
+// until the pods are back. If the requested work was refused last time, the repair goes first too, because it may
+// restore the voting power that the work needs.
 func (f *finder) runsBeforeSetRepair(requested *Repair) bool {
 	if f.Repair == nil || operation.Get(requested.Operation).WaitsForHeight {
 		return true
@@ -133,14 +136,17 @@ func (f *finder) resumeRepair(name string) *Repair {
 
 func (f *finder) isHalted() bool { return f.observed != nil && f.observed.IsHalted() }
 
-// reportStrategies reports StatefulSets whose update strategy is unsafe or left over from a run, such as one that would
-// recreate a lost pod from an earlier revision. It returns whether a run can correct a strategy.
+// reportStrategies reports StatefulSets whose update strategy is left over from a run, or is unsafe. For example, a
+// strategy is unsafe if it would recreate a lost pod from an earlier revision. The result is true if a run can correct
+// at least one strategy.
 func (f *finder) reportStrategies() (correctable bool) {
 	states := f.observed.NodeStates
 	if states.HasUnobservedChange() || len(network.NodesInBlockingTransition(f.vnet)) > 0 {
 		return false
 	}
 	planner := rollout.NewPlanner(f.vnet, states)
+	// To pin is to set the OnDelete strategy, so that a lost pod gets the current template. To pause is to set a
+	// partition, so that a template change restarts no pod.
 	pins, pauses := planner.UpdatesToPin(), planner.UpdatesToPause(f.desired)
 	mayPin := f.vnet.Spec.Drift.Policy != v1alpha1.DriftReport || f.vnet.Spec.Drift.Rolls()
 	var reported []string
@@ -173,7 +179,7 @@ func (f *finder) reportStrategies() (correctable bool) {
 }
 
 // upgradeAwaitsUser reports whether the chain is halted in an upgrade that has stalled. No restart can be verified
-// without blocks. Attempting one would hide the upgrade's error, and hold the lock that the user needs to fix it.
+// without blocks. A restart would only hide the upgrade's error, and hold the lock that the user needs to fix it.
 func (f *finder) upgradeAwaitsUser() bool {
 	upgrades, started := f.options.Upgrades, f.vnet.Status.Upgrades
 	return upgrades.RemainingWork != "" && !upgrades.CanProgress && len(started) > 0 &&

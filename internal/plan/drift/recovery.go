@@ -18,8 +18,8 @@ const (
 	HaltHeightPending Kind = "HaltHeightPending"
 )
 
-// reportDivergence reports a node with a wrong app hash, and returns whether that explains the validator's state. It is
-// never repaired automatically, because only a user can decide which node's data is right.
+// reportDivergence reports a node with a wrong app hash, and returns true if the validator needs no further checks. A
+// divergence is never repaired automatically, because only a user can decide which node's data is right.
 func (f *finder) reportDivergence(validator *census.Validator, name string) bool {
 	if validator.Divergence == "" {
 		return false
@@ -30,9 +30,9 @@ func (f *finder) reportDivergence(validator *census.Validator, name string) bool
 	return validator.SetEntry != nil
 }
 
-// reportHaltHeight reports nodes that lack the halt height of spec.upgrades, or keep a canceled halt height.
-// beforeUpgrade is true if that height is not above the height of the next upgrade. repairable is true if a rolling
-// restart can correct it now.
+// reportHaltHeight reports nodes that lack the halt height from spec.upgrades, or still have a halt height that was
+// canceled. beforeUpgrade is true if the correction must precede the next upgrade, because the halt height is not above
+// that upgrade's height. repairable is true if a rolling restart can correct the nodes now.
 func (f *finder) reportHaltHeight() (beforeUpgrade, repairable bool) {
 	if f.observed == nil {
 		return false, false
@@ -69,8 +69,9 @@ func (f *finder) reportHaltHeight() (beforeUpgrade, repairable bool) {
 	return max(change.Height, change.AbandonedHeight) <= f.options.Upgrades.Height, repairable
 }
 
-// blockedByHalt reports whether a change of the validator set could only wait for blocks, while holding the lock
-// that a recovery needs. It is false if the change starts missing pods, or takes over from a run that has died.
+// blockedByHalt reports whether a repair must not start because the chain is halted. A change of the validator set
+// would only wait for blocks, while holding the lock that a recovery needs. The result is false if the repair starts
+// missing pods, or takes over from a run that has died.
 func (f *finder) blockedByHalt(repair *Repair) bool {
 	return f.isHalted() && repair.Changes > 0 && !network.HasRunDied(f.vnet.Status.LastOperation) &&
 		len(plan.MissingPods(f.vnet, f.observed.NodeStates, f.desired)) == 0

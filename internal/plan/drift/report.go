@@ -29,7 +29,7 @@ type Difference struct {
 
 // Repair is the operation that brings the network to its desired state.
 type Repair struct {
-	Operation    string // an operation whose definition in package operation sets Repairs
+	Operation    string // the name of an operation that has IsUsableForRepair set
 	DesiredCount int
 	// Changes is the number of validators that are started, stopped, staked, unstaked or restarted.
 	Changes int
@@ -59,21 +59,21 @@ type Report struct {
 	Differences    []Difference
 	// Repair is nil if no repair is needed or allowed.
 	Repair *Repair
-	// Work identifies Repair in status.attempts, which counts repeated runs. Backoff is how long a continuously running
-	// reconciler must wait before it starts Repair.
+	// Work is the ID under which status.attempts counts the repeated runs of Repair. Backoff is how long a continuously
+	// running reconciler must wait before it starts Repair.
 	Work    network.RepairID
 	Backoff time.Duration
 	// NeededOperations are the operations that the reconcile step starts now or later.
 	NeededOperations []string
-	// StallAdvice is the message for one of NeededOperations if two runs with the same inputs have not helped; empty
-	// otherwise.
+	// StallAdvice tells the user what to do if one of NeededOperations has already run twice with the same inputs, and
+	// has not helped. It is empty otherwise.
 	StallAdvice remedy.Advice
 	// ExternalValidators is the number of validators in the consensus set that this network does not manage. It is set
 	// once they have been reported, after which they no longer count as drift.
 	ExternalValidators int
 	// BlockedReason is why there is no repair although a repair is needed; empty otherwise.
 	BlockedReason remedy.Advice
-	// Rollout is the state of the pending pod templates.
+	// Rollout is the state of the pod templates that are not deployed to all pods yet.
 	Rollout network.RolloutProgress
 }
 

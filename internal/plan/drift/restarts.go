@@ -12,9 +12,10 @@ import (
 // RestartRefused is the kind of drift in which a node would not start again if its pod were lost or restarted.
 const RestartRefused Kind = v1alpha1.ReasonRestartRefused
 
-// RestartFailures has the failed checks of whether the nodes with a pending pod template would start again.
+// RestartFailures lists the nodes that would fail to start after a restart. Only nodes whose pod template has an
+// undeployed change are checked.
 type RestartFailures struct {
-	// IfPodLost has the failures for the revision that a lost pod would get. IfRolled has the failures for the pending
+	// IfPodLost has the failures for the revision that a lost pod would get. IfRolled has the failures for the changed
 	// template, which a rolling restart would deploy.
 	IfPodLost, IfRolled []restartcheck.Result
 }

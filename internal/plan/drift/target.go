@@ -25,16 +25,16 @@ import (
 // and the policy.
 func (f *finder) determineTarget() {
 	running := f.observed.CurrentValidatorCount()
-	facts := network.CountInputs{RunningValidators: int32(running), LockToken: f.options.Token}
-	desired := int(network.TargetCount(f.vnet, facts))
+	countInputs := network.CountInputs{RunningValidators: int32(running), LockToken: f.options.Token}
+	desired := int(network.TargetCount(f.vnet, countInputs))
 	f.TargetCount = desired
-	if f.reportUnverifiedOrder(network.ResolveDesiredCount(f.vnet, facts), desired, running) {
+	if f.reportUnverifiedOrder(network.ResolveDesiredCount(f.vnet, countInputs), desired, running) {
 		return
 	}
 	if desired != running {
 		if f.observed.NodeStates.SharedStatefulSet != nil {
-			f.reportScaled(network.ResolveDesiredCount(f.vnet, facts), desired, running)
-		} else if request := network.ResolveDesiredCount(f.vnet, facts); request.ChangedBy != nil {
+			f.reportScaled(network.ResolveDesiredCount(f.vnet, countInputs), desired, running)
+		} else if request := network.ResolveDesiredCount(f.vnet, countInputs); request.ChangedBy != nil {
 			f.reportDesiredCountChange(request, desired, running)
 		}
 	}
@@ -69,7 +69,8 @@ func (f *finder) reportDesiredCountChange(request network.DesiredCount, desired,
 	if request.ChangedBy != nil {
 		changedBy = "by " + request.ChangedBy.Name
 	}
-	f.add(DesiredCountChanged, f.vnet.Kind+" "+f.vnet.Name, fmt.Sprintf("has a desired count of %d, changed %s, but %d validators are running", desired, changedBy, running),
+	f.add(DesiredCountChanged, f.vnet.Kind+" "+f.vnet.Name,
+		fmt.Sprintf("has a desired count of %d, changed %s, but %d validators are running", desired, changedBy, running),
 		f.actionByPolicy(fmt.Sprintf("repair: scale to %d", desired)))
 	f.repairNeeded = true
 }
@@ -96,7 +97,9 @@ func (f *finder) reportScaled(request network.DesiredCount, desired, running int
 		f.add(OutOfBounds, set, fmt.Sprintf("was scaled from %d to %d by %s, above the maximum of %d", desired, running, scaledBy, safety.MaxValidators),
 			f.actionByPolicy(scaleBack))
 	case !deliberate && (f.vnet.Status.Wanted > 0 || f.vnet.Status.LastOperation != nil): // before the first operation, the replicas are the initial count
-		f.add(ReplicasChanged, set, fmt.Sprintf("was set from %d to %d by %s, which may have reapplied an old count; to change the count, scale the ValidatorNetwork", desired, running, scaledBy), f.actionByPolicy(scaleBack))
+		f.add(ReplicasChanged, set,
+			fmt.Sprintf("was set from %d to %d by %s, which may have reapplied an old count; to change the count, scale the ValidatorNetwork",
+				desired, running, scaledBy), f.actionByPolicy(scaleBack))
 	case f.vnet.Spec.Drift.Policy == v1alpha1.DriftRestore, running < desired && safety.ProtectDelegations: // adopting a lower count would unstake
 		f.add(ReplicasChanged, set, fmt.Sprintf("was scaled from %d to %d by %s", desired, running, scaledBy), f.actionByPolicy(scaleBack))
 	default:
@@ -119,10 +122,11 @@ func (f *finder) desiredIsNewer(request network.DesiredCount) bool {
 	if lastSetReplicas, ok := workload.LastSetReplicas(f.observed.NodeStates.SharedStatefulSet); ok && f.vnet.Status.Wanted > 0 {
 		return f.order.ValidatorCountForReplicas(lastSetReplicas) != int(desired) // if Rollcall has applied this count, the scaling came later
 	}
-	// If the last run that scaled the StatefulSet applied this count, the current replicas were set later.
-	scalerToken, err := strconv.ParseInt(f.observed.NodeStates.SharedStatefulSet.Annotations[workload.TokenAnnotation], 10, 64)
+	// An annotation has the lock token of the last run that scaled the StatefulSet. If that run already applied the
+	// desired count, another client has changed the replicas since.
+	tokenOfLastScaling, err := strconv.ParseInt(f.observed.NodeStates.SharedStatefulSet.Annotations[workload.TokenAnnotation], 10, 64)
 	for _, op := range network.OperationsNewestFirst(f.vnet) {
-		if err == nil && op.Token == scalerToken && op.Validators == desired {
+		if err == nil && op.Token == tokenOfLastScaling && op.Validators == desired {
 			return false
 		}
 	}
@@ -135,6 +139,8 @@ func (f *finder) desiredIsNewer(request network.DesiredCount) bool {
 // keepsQuorum reports whether the chain continues without the pods that were scaled away, both with the
 // present consensus set and with the bonded validators that are about to enter it.
 func (f *finder) keepsQuorum() bool {
+	// On a halted chain the last commits are old, so after a scale-down only validators with a ready pod count as
+	// signing.
 	current, countOnlyReady := f.observed.Power, f.observed.IsHalted() && f.observed.CurrentValidatorCount() < f.TargetCount
 	var entering quorum.Power
 	for _, validator := range f.observed.Validators {
@@ -152,7 +158,8 @@ func (f *finder) keepsQuorum() bool {
 	return current.HasQuorum() && quorum.Power{Total: current.Total + entering.Total, Live: current.Live + entering.Live}.HasQuorum()
 }
 
-// LastSuccessfulCount returns the validator count after the last successful operation; 0 if there is none.
+// LastSuccessfulCount returns the validator count after the last successful operation; 0 if there is none. It ignores
+// restore-state, which restores a backup of the network's state.
 func LastSuccessfulCount(vnet *v1alpha1.ValidatorNetwork) int {
 	for _, op := range network.OperationsNewestFirst(vnet) {
 		if op.Phase == v1alpha1.OperationSucceeded && op.Type != "restore-state" {
@@ -162,11 +169,13 @@ func LastSuccessfulCount(vnet *v1alpha1.ValidatorNetwork) int {
 	return 0
 }
 
-// isScaledToZero reports whether a user has scaled the whole chain to zero, for example to suspend or reset it. Any
-// node that still responds is in a terminating pod.
+// isScaledToZero reports whether a user has scaled the whole chain to zero, for example to suspend or reset it. That
+// requires a network without other nodes to query, such as sentries or spec.chain.witnesses. A node that still responds
+// must then be in a terminating pod.
 func (f *finder) isScaledToZero() bool {
 	states := f.observed.NodeStates
-	return states.SharedStatefulSet != nil && workload.Replicas(states.SharedStatefulSet) == 0 && len(f.observed.Witnesses)+len(states.Layout.AuxiliaryNodes()) == 0
+	return states.SharedStatefulSet != nil && workload.Replicas(states.SharedStatefulSet) == 0 &&
+		len(f.observed.Witnesses)+len(states.Layout.AuxiliaryNodes()) == 0
 }
 
 // repairExcessiveScaleDown returns the repair for a StatefulSet that was scaled down so far that the chain cannot be

@@ -30,7 +30,7 @@ func (f *finder) reportPendingTemplates() {
 	var outdated roster.Ordinals
 	for _, ordinal := range f.nextToRoll() {
 		// A pod from before an upgrade is reported with that upgrade.
-		if unit := f.observed.NodeStates.ByOrdinal[ordinal]; unit.IsOutdated && unit.IsRolloutPaused && rollout.UpgradeThatOutdatesPod(f.vnet, unit) == nil {
+		if node := f.observed.NodeStates.ByOrdinal[ordinal]; node.IsOutdated && node.IsRolloutPaused && rollout.UpgradeThatOutdatesPod(f.vnet, node) == nil {
 			outdatedPods[f.order.Workload(ordinal).String()]++
 			outdated = append(outdated, ordinal)
 		}
@@ -40,6 +40,8 @@ func (f *finder) reportPendingTemplates() {
 	}
 	state, blocker := f.rolloutBlocker(outdated)
 	action := cmp.Or(blocker, remedy.Text("repair: roll out to one validator at a time"))
+	// The user has asked for automatic deployment. The field Roll counts here even if the drift policy overrides it,
+	// which makes Rolls return false.
 	shouldDeploy := f.vnet.Spec.Drift.Roll || f.vnet.Spec.Drift.Rolls()
 	var advice remedy.Advice
 	if state == network.RolloutBlocked || shouldDeploy && state == network.RolloutStaged {
@@ -60,12 +62,13 @@ func (f *finder) reportPendingTemplates() {
 	}
 }
 
-// rolloutBlocker returns why the pending templates of the given nodes are not deployed now. The advice is empty if they
-// can be deployed.
+// rolloutBlocker returns the rollout state of the given nodes' pending templates, and the reason why they are not
+// deployed now. The reason is empty if they can be deployed.
 func (f *finder) rolloutBlocker(nodes roster.Ordinals) (network.RolloutState, remedy.Advice) {
 	var refusal error
 	for _, ordinal := range nodes {
-		refusal = cmp.Or(refusal, plan.CheckRevision(f.vnet, f.observed.NodeStates, ordinal, f.observed.NodeStates.ByOrdinal[ordinal].TemplateRevision, chain.Upgrade{}))
+		refusal = cmp.Or(refusal, plan.CheckRevision(f.vnet, f.observed.NodeStates, ordinal,
+			f.observed.NodeStates.ByOrdinal[ordinal].TemplateRevision, chain.Upgrade{}))
 	}
 	switch spec, withUpgradeImage := f.vnet.Spec.Drift, slices.DeleteFunc(slices.Clone(nodes), f.lacksFutureImage); {
 	case len(withUpgradeImage) == len(nodes), len(withUpgradeImage) > 0 && !spec.Rolls():
@@ -125,8 +128,8 @@ func (f *finder) lacksFutureImage(ordinal int) bool {
 		!slices.ContainsFunc(rollout.FutureUpgrades(f.vnet), func(e v1alpha1.UpgradeSpec) bool { return e.Image == state.TemplateImage })
 }
 
-// rollCommand returns the command that deploys the pending templates of the given nodes. It keeps noRollback if a
-// template was requested with that parameter.
+// rollCommand returns the command that deploys the pending templates of the given nodes. The command has --no-rollback
+// if a user has requested one of those templates with that flag before.
 func (f *finder) rollCommand(nodes roster.Ordinals) remedy.Command {
 	return remedy.Roll().WithParameter(operation.ParamNoRollback, slices.ContainsFunc(nodes, rollout.NewPlanner(f.vnet, f.observed.NodeStates).IsIrreversible))
 }
@@ -145,5 +148,6 @@ func (f *finder) templateHasFailed(nodes roster.Ordinals) bool {
 		return false
 	}
 	recorded, err := plan.FromStatus(f.vnet.Status.LastOperation)
-	return err == nil && recorded.RollingRestart != nil && recorded.RollingRestart.TemplatesHash == f.observed.NodeStates.TemplatesHash(recorded.RollingRestart.Ordinals)
+	return err == nil && recorded.RollingRestart != nil &&
+		recorded.RollingRestart.TemplatesHash == f.observed.NodeStates.TemplatesHash(recorded.RollingRestart.Ordinals)
 }

@@ -14,7 +14,7 @@ import (
 // A repair that keeps failing is normally postponed for some minutes. This file decides which repairs are too urgent
 // for that. A transition is a node's unfinished restart, key change or data replacement.
 
-// hasUrgentWork reports whether postponing a repair could get a validator jailed, or could cause or prolong a halt.
+// isUrgent reports whether postponing a repair could get a validator jailed, or could cause or prolong a halt.
 func (f *finder) isUrgent(repair *Repair) bool {
 	if !repair.IsResumption {
 		return f.observed == nil || operation.Get(repair.Operation).TargetsCount() && len(plan.MissingPods(f.vnet, f.observed.NodeStates, f.desired)) > 0
@@ -29,7 +29,8 @@ func (f *finder) isUrgent(repair *Repair) bool {
 	})
 }
 
-// preparesUpgrade reports whether a repair prepares an upgrade whose height the chain has reached or can reach.
+// preparesUpgrade reports whether a repair sets or removes a halt height on a running chain, or starts an upgrade that
+// is due. An upgrade does not count if the chain has stopped below its height.
 func (f *finder) preparesUpgrade(repair *Repair) bool {
 	upgrades := f.options.Upgrades
 	if repair.Operation == operation.Roll {
@@ -51,11 +52,12 @@ func (f *finder) mayEndHalt(ordinal int, pending *v1alpha1.Transition) bool {
 	return transition.TraitsOf(pending).IsRollback && !rolledBack
 }
 
-// nearsJail reports whether a validator may be missing blocks that finishing the transition would save. That is the
-// transition's own validator, or a validator that is connected only through its node.
+// nearsJail reports whether a validator may be missing blocks, and so risks being jailed, until a node's transition is
+// finished. It considers the node's own validator, and the validators that have no other connection to the chain than
+// this node.
 func (f *finder) nearsJail(ordinal int, pending *v1alpha1.Transition) bool {
-	// The chain cannot be queried. If this is the network's only validator, the chain may be continuing without it, and
-	// a run can still bring its node back.
+	// If the chain cannot be queried and the network has a single validator, that validator's node is down. External
+	// validators may be continuing the chain without it, and a run can still bring the node back.
 	if f.observed == nil {
 		return len(f.vnet.Status.Roster) <= 1 && !transition.TraitsOf(pending).ChangesKey
 	}

@@ -107,18 +107,19 @@ func (f *finder) reportJailed(validator *census.Validator, name string) {
 	}
 }
 
-// maxFailedJoins is how many times reconcile brings a validator into the set with the same pod, if that pod then
-// does not sign.
+// maxFailedJoins limits automatic unjailing. Once a validator has joined the consensus set this many times with the
+// same pod, and has not been seen to sign, it stays jailed until a user acts.
 const maxFailedJoins = 2
 
 // reportPod reports the problems of a validator's pod. It returns true if they explain the validator's state, so that no
 // other check is needed.
 func (f *finder) reportPod(validator *census.Validator, name string) bool {
 	if f.observed.NodeStates.ByOrdinal[validator.Ordinal].ClusterErr != nil {
-		return validator.SetEntry != nil // reported with its cluster
+		return validator.SetEntry != nil // reportClusters reports the unreadable cluster
 	}
-	if !f.observed.NodeStates.ByOrdinal[validator.Ordinal].ExpectsPod && f.observed.NodeStates.SharedStatefulSet != nil && !roster.IsAuxiliary(validator.Ordinal) {
-		return true // reported with the target count
+	if !f.observed.NodeStates.ByOrdinal[validator.Ordinal].ExpectsPod &&
+		f.observed.NodeStates.SharedStatefulSet != nil && !roster.IsAuxiliary(validator.Ordinal) {
+		return true // determineTarget reports that the StatefulSet has too few replicas
 	}
 	finding := f.observed.FindingSubject(f.vnet, *validator).PodFinding(f.observed.TakenAt)
 	switch reason := finding.Reason; {

@@ -16,13 +16,13 @@ import (
 // template can be tested on one node first. The new image is therefore added to the base revision: the revision that
 // the nodes are known to work with. Other pending changes of the template are left out.
 
-// BaseForImage returns the base revision to which image is added, if the node's pending pod template is left out. It
-// returns "" if the pending template is deployed. That happens if image is empty or the template already has it,
-// because the user has then requested that template.
+// BaseForImage returns the base revision to which image is added for a node. It returns "" if the node gets its current
+// pod template instead. That happens if image is empty or the template already has the image, because the user has then
+// requested that template.
 func (f *Planner) BaseForImage(node int, image string) string {
 	state := f.states.ByOrdinal[node]
-	// A validator above the replicas of a shared StatefulSet has no TemplateRevision. The validators that have pods
-	// decide for the whole StatefulSet.
+	// In a shared StatefulSet, a validator whose ordinal is beyond the replica count has no TemplateRevision. The
+	// validators that have pods decide for the whole StatefulSet.
 	if image == "" || state.TemplateRevision == "" || state.TemplateImage == image ||
 		f.BaseRevision(node) == state.TemplateRevision || control.Disabled("upgrade-failed-template") {
 		return ""
@@ -30,8 +30,8 @@ func (f *Planner) BaseForImage(node int, image string) string {
 	return f.BaseRevision(node)
 }
 
-// IsTemplateUnusable reports whether a node's pod template is known not to end a halt: a validator has failed to sign
-// with it, or it is from before an upgrade.
+// IsTemplateUnusable reports whether a node's pod template cannot get a halted chain running again. That is the case if
+// a validator has failed to sign with the template, or if the template is from before an upgrade.
 func (f *Planner) IsTemplateUnusable(node int) bool {
 	template := f.states.ByOrdinal[node].TemplateRevision
 	return network.IsRevisionFailed(f.vnet, template) || UpgradeThatOutdates(f.vnet, template, "") != nil
@@ -47,18 +47,18 @@ type ImageDeployment struct {
 	// Nodes are all nodes that need the image. Of these, HaltedNodes restart now, NodesBelowHeight still need the
 	// previous binary, and UpgradedNodes already run the new binary and follow the chain.
 	Nodes, HaltedNodes, NodesBelowHeight, UpgradedNodes roster.Ordinals
-	// ChainResumed is true once the chain has produced blocks again. From then on, a template that has got a newer
-	// image keeps that image. StartedByUser is true if a user has started this run, in which case HaltedNodes get Image
-	// regardless.
+	// ChainResumed is true once the chain has produced blocks again. From then on, Image does not overwrite a newer
+	// image in a pod template. StartedByUser is true if a user has started this run; HaltedNodes then get Image even
+	// after the chain has resumed.
 	ChainResumed, StartedByUser bool
 	// IsLateCleanup is true if an automatic run finishes an upgrade that was applied before the run began.
 	IsLateCleanup bool
-	// HaltHeightsToRemove are the halt heights to remove.
+	// HaltHeightsToRemove are the values of the halt-height setting that are removed from the pod templates.
 	HaltHeightsToRemove []int64
 }
 
-// UpdatesToDeploy returns the updates that write a deployment's image, and keep the previous revision from running
-// again.
+// UpdatesToDeploy returns the updates that write deployment.Image into the pod templates, and keep the previous
+// revision from running again.
 func (f *Planner) UpdatesToDeploy(deployment ImageDeployment) (updates []workload.Update) {
 	indexBySet := map[*setDecision]int{}
 	for _, ordinal := range deployment.Nodes {
@@ -83,7 +83,8 @@ func (f *Planner) UpdatesToDeploy(deployment ImageDeployment) (updates []workloa
 		// Remove the halt height only together with the new image. Otherwise a lost pod would pass the height with the
 		// previous binary.
 		getsNewBinary := update.Image != "" || deployment.Image == "" || state.TemplateImage == deployment.Image
-		removesHaltHeight := slices.Contains(deployment.HaltHeightsToRemove, state.HaltHeight) || update.BaseRevision != "" && len(deployment.HaltHeightsToRemove) > 0
+		removesHaltHeight := slices.Contains(deployment.HaltHeightsToRemove, state.HaltHeight) ||
+			update.BaseRevision != "" && len(deployment.HaltHeightsToRemove) > 0
 		if getsNewBinary && removesHaltHeight {
 			update.HaltHeight = new(int64(0))
 		}
@@ -101,8 +102,8 @@ func (f *Planner) requiredChanges(deployment ImageDeployment, node int) (needsIm
 	needsImage = deployment.Image != "" && state.TemplateImage != deployment.Image && outdated
 	writable = (state.TemplateImage != "" || f.states.SharedStatefulSet != nil && halted) &&
 		(state.Controller == "" || !needsImage)
-	// This node still needs the previous binary. Its template may get the image only if a partition keeps recreating
-	// its pod from the previous revision.
+	// A node below the upgrade's height still needs the previous binary. Its template may get the image only if a
+	// partition keeps recreating its pod from the previous revision.
 	if deployment.NodesBelowHeight.Has(node) && !f.states.SharesStatefulSet(node) {
 		return needsImage && state.ExpectsPod && state.CurrentRevision != "" &&
 			state.OnDeleteReason == "", false, writable
@@ -113,18 +114,21 @@ func (f *Planner) requiredChanges(deployment ImageDeployment, node int) (needsIm
 // chooseBase sets update.BaseRevision to an earlier revision if the pending template would otherwise reach pods,
 // although it is untested and no user has requested it.
 func (f *Planner) chooseBase(deployment ImageDeployment, update *workload.Update) {
-	state, decision, pinned := f.states.ByOrdinal[update.Ordinal], f.decisionFor(update.Ordinal), update.Strategy == workload.PinTemplate
+	state, decision, setsOnDelete := f.states.ByOrdinal[update.Ordinal], f.decisionFor(update.Ordinal), update.Strategy == workload.PinTemplate
 	switch {
+	// The update writes the image into the template.
 	case update.Image != "":
-		if !deployment.ChainResumed || pinned || f.HasFailedTemplate(update.Ordinal) {
+		if !deployment.ChainResumed || setsOnDelete || f.HasFailedTemplate(update.Ordinal) {
 			update.BaseRevision = deployment.Bases[state.TemplateRevision]
 		}
+	// The update writes no image, but nodes of the StatefulSet restart now.
 	case slices.ContainsFunc(decision.nodes, deployment.HaltedNodes.Has):
 		if deployment.IsLateCleanup && deployment.Image != "" &&
 			!f.states.SharesStatefulSet(update.Ordinal) && f.HasFailedTemplate(update.Ordinal) {
 			update.BaseRevision, update.Image = decision.base, deployment.Image
 		}
-	case pinned && state.NextPodRevision != state.TemplateRevision && slices.ContainsFunc(decision.nodes, deployment.UpgradedNodes.Has):
+	// The update sets OnDelete for nodes that are already upgraded, so a lost pod would get the pending template.
+	case setsOnDelete && state.NextPodRevision != state.TemplateRevision && slices.ContainsFunc(decision.nodes, deployment.UpgradedNodes.Has):
 		if !slices.ContainsFunc(decision.nodes, func(ordinal int) bool { return f.states.ByOrdinal[ordinal].PodRevision == state.TemplateRevision }) {
 			update.BaseRevision = decision.base
 		}

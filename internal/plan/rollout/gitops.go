@@ -47,9 +47,10 @@ func (f *Planner) hasActiveTransition(node int) bool {
 	return pending != nil && pending.Stalled == ""
 }
 
-// UpdatesToRestoreGitTemplate returns the update that writes the GitOps tool's pod template back after Rollcall has
-// rolled it back. It does so only if a partition keeps that template from all pods. Without the update, the network
-// would show no drift, and the failed commit would seem deployed until the tool's next apply.
+// UpdatesToRestoreGitTemplate returns the update that restores the pod template from Git, after Rollcall has replaced
+// it in a rollback. It does so only if the StatefulSet's partition ensures that no pod gets the restored template.
+// Without the update, the network would show no drift, and the failed commit would seem deployed until the tool's next
+// apply.
 func (f *Planner) UpdatesToRestoreGitTemplate(node int) []workload.Update {
 	state := f.states.ByOrdinal[node]
 	partitioned := state.ExpectsPod && state.IsRolloutPaused &&

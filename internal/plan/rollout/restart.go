@@ -58,11 +58,12 @@ func (f *Planner) IsIrreversible(node int) bool {
 	// If the status has no record of that request, infer it: other nodes already run the template, and this node's
 	// revision is superseded.
 	return network.IsRevisionIrreversible(f.vnet, state.TemplateRevision) ||
-		slices.Contains(f.vnet.Status.SupersededRevisions, state.PodRevision) && f.states.SharesStatefulSet(node) && f.BaseRevision(node) == state.TemplateRevision
+		slices.Contains(f.vnet.Status.SupersededRevisions, state.PodRevision) &&
+			f.states.SharesStatefulSet(node) && f.BaseRevision(node) == state.TemplateRevision
 }
 
-// rollbackRevision returns the revision to which a node returns if its pod template fails. A rollback may give that
-// revision to every lost pod of the StatefulSet.
+// rollbackRevision returns the revision to which a node returns if its pod template fails. The revision must suit the
+// other nodes of the StatefulSet too, because after a rollback any lost pod can be recreated from it.
 func (f *Planner) rollbackRevision(node int) string {
 	state, proven, pending := f.states.ByOrdinal[node], f.ProvenRevision(node), network.TransitionOf(f.vnet, node)
 	cannotGoBack := f.mayHaveMigrated(node) || pending != nil && pending.NoRollback // such as a recovery or an upgrade that has stalled
@@ -78,8 +79,8 @@ func (f *Planner) rollbackRevision(node int) string {
 }
 
 // MayRollBackTo reports whether a node may be rolled back to a revision now. A rollback rewrites the pod template, so
-// the other pods may get that revision too. If the revision has also failed, that risk is not taken for a node without
-// voting power.
+// the other pods can get that revision too. If that revision is itself recorded as failed, a node without voting power
+// is not rolled back, because it is not worth the risk to the other pods.
 func (f *Planner) MayRollBackTo(node int, revision string) bool {
 	entry := network.RosterEntryOf(f.vnet, node)
 	notWorthRisk := (entry == nil || entry.Power == 0) && network.IsRevisionFailed(f.vnet, revision)
@@ -91,7 +92,8 @@ func (f *Planner) MayRollBackTo(node int, revision string) bool {
 // StatefulSet, which would give that binary to every lost pod.
 func (f *Planner) UpgradeBlockingRollback(node int, revision string) *v1alpha1.UpgradeStatus {
 	upgrade := UpgradeThatOutdates(f.vnet, revision, "")
-	if !f.states.SharesStatefulSet(node) && UpgradeThatOutdatesPod(f.vnet, f.states.ByOrdinal[node]) == upgrade && !control.Disabled("rollback-below-an-upgrade") {
+	if !f.states.SharesStatefulSet(node) && UpgradeThatOutdatesPod(f.vnet, f.states.ByOrdinal[node]) == upgrade &&
+		!control.Disabled("rollback-below-an-upgrade") {
 		return nil
 	}
 	return upgrade
@@ -124,7 +126,8 @@ func (f *Planner) RevisionsOfSameChange(node int, revision string) []string {
 }
 
 // isUnverifiedWith reports whether a node got its pod template in the same change as the given revision, and that
-// change is not verified yet. This happens to a jailed validator, which restarts first but cannot sign.
+// change is not verified yet. This happens to a jailed validator: it restarts first, but cannot verify the change
+// because it does not sign.
 func (f *Planner) isUnverifiedWith(node int, revision string) bool {
 	record, template := network.RolloutOf(f.vnet, revision), f.states.ByOrdinal[node].TemplateRevision
 	return record != nil && record.State == v1alpha1.RolloutAccepted &&

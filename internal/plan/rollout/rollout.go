@@ -28,7 +28,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/transition"
 )
 
-// Planner makes those decisions from a network's status and workloads at one moment. It is not safe for concurrent use.
+// Planner chooses the nodes' revisions from a network's status and workloads at one moment. It is not safe for
+// concurrent use.
 type Planner struct {
 	vnet      *v1alpha1.ValidatorNetwork
 	states    *workload.NodeStates
@@ -69,7 +70,8 @@ func replacedWithoutTrial(pending *v1alpha1.Transition, state workload.NodeState
 	return withoutTrial && state.Pod != nil && string(state.Pod.UID) != pending.Pod
 }
 
-// recordedRevision returns a node's entry of status.provenRevisions, unless its pod has passed an upgrade since.
+// recordedRevision returns a node's entry in status.provenRevisions. It returns "" if that revision predates an upgrade
+// that the node's pod has already received.
 func (f *Planner) recordedRevision(node int) string {
 	revision := f.vnet.Status.ProvenRevisions[f.states.Layout.Name(node)]
 	if upgrade := UpgradeThatOutdates(f.vnet, revision, ""); upgrade != nil && upgrade != UpgradeThatOutdatesPod(f.vnet, f.states.ByOrdinal[node]) {
@@ -84,9 +86,10 @@ func (f *Planner) mayHaveMigrated(node int) bool {
 	return network.IsRevisionIrreversible(f.vnet, revision) || network.MayMigrateData(pending) && pending.ToRevision == revision
 }
 
-// RequiredRevision returns the revision that a node keeps if its trial ends now. That is the proven revision, unless
-// the node has started with a revision that may have migrated its data. In a shared StatefulSet, that newer revision
-// counts only if it can start, so that a broken revision is not imposed on the other nodes.
+// RequiredRevision returns the revision that a node must run if its unverified change is abandoned now. That is the
+// proven revision, unless the node has started with a revision that may have migrated its data. In a shared
+// StatefulSet, that newer revision counts only if it can start, so that a broken revision is not imposed on the other
+// nodes.
 func (f *Planner) RequiredRevision(node int) string {
 	if f.mayHaveMigrated(node) &&
 		(!f.states.SharesStatefulSet(node) || f.revisionCanStart(node) && !control.Disabled("migration-before-a-halt")) {
@@ -95,9 +98,9 @@ func (f *Planner) RequiredRevision(node int) string {
 	return f.ProvenRevision(node)
 }
 
-// revisionCanStart reports whether a node's revision can start. That is true if the node runs, or has exited for an
-// upgrade. It is also true if the node exits in the same way as nodes with another revision, because the revision is
-// then not the cause.
+// revisionCanStart reports whether a node's revision can start. That is true if the node runs, or has exited only
+// because it reached an upgrade height. It is also true if the node exits in the same way as nodes with another
+// revision, because the revision is then not the cause.
 func (f *Planner) revisionCanStart(node int) bool {
 	state := f.states.ByOrdinal[node]
 	exit := workload.LastExit(state.Pod)
@@ -147,7 +150,8 @@ func (f *Planner) decisionFor(node int) *setDecision {
 	}
 	decision := &setDecision{nodes: roster.Ordinals{node}, superseded: slices.Clip(f.vnet.Status.SupersededRevisions)}
 	if f.states.SharesStatefulSet(node) {
-		decision.nodes = slices.DeleteFunc(slices.Sorted(maps.Keys(f.states.ByOrdinal)), func(ordinal int) bool { return !f.states.InSameStatefulSet(ordinal, node) })
+		decision.nodes = slices.DeleteFunc(slices.Sorted(maps.Keys(f.states.ByOrdinal)),
+			func(ordinal int) bool { return !f.states.InSameStatefulSet(ordinal, node) })
 	}
 	f.chooseSetBase(decision)
 	for _, ordinal := range append(slices.Clip(decision.nodes), node) {
@@ -158,8 +162,10 @@ func (f *Planner) decisionFor(node int) *setDecision {
 
 // candidate describes a revision that some nodes of a StatefulSet need, for ranking it against the other revisions.
 type candidate struct {
-	isUpgraded, works, isTemplate bool
-	power, nodes                  int64 // the voting power and the number of the nodes that need the revision
+	isUpgraded   bool  // it does not predate a chain upgrade
+	works        bool  // it is not recorded as failed, or a node has worked with it anyway
+	isTemplate   bool  // it is the StatefulSet's current pod template
+	power, nodes int64 // the voting power and the number of the nodes that need the revision
 }
 
 // chooseSetBase sets the base revision of a StatefulSet by rule 4 of the package comment.
@@ -182,7 +188,8 @@ func (f *Planner) chooseSetBase(decision *setDecision) {
 		hasWorked := proven != revision ||
 			f.recordedRevision(ordinal) == revision || entry != nil && entry.Signing
 		option.works = option.works || !network.IsRevisionFailed(f.vnet, revision) || hasWorked
-		option.isUpgraded, option.isTemplate = UpgradeThatOutdates(f.vnet, revision, "") == nil && UpgradeThatOutdatesPod(f.vnet, state) == nil, revision == state.TemplateRevision
+		option.isUpgraded = UpgradeThatOutdates(f.vnet, revision, "") == nil && UpgradeThatOutdatesPod(f.vnet, state) == nil
+		option.isTemplate = revision == state.TemplateRevision
 		candidates[revision] = option
 	}
 	var bestRank []int64

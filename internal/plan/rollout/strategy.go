@@ -9,9 +9,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// This file decides which revision a lost pod gets, by choosing the update strategy of its StatefulSet. Below a
-// partition, a pod is recreated from status.currentRevision. With OnDelete (a pin), it is recreated from the pod
-// template.
+// This file decides which revision a lost pod gets, by choosing the update strategy of its StatefulSet. With
+// RollingUpdate, a pod whose ordinal is below the partition is recreated from status.currentRevision. With OnDelete, a
+// pod is recreated from the pod template. Setting OnDelete for that purpose is called pinning the template.
 
 // UpdatesToPause returns the updates that pause the StatefulSets' rollouts with a partition, so that editing a pod
 // template restarts no managed or desired node. They also remove any OnDelete strategy that Rollcall has set and no
@@ -35,8 +35,9 @@ func (f *Planner) WouldRevertIfLost(node int) bool {
 }
 
 // UpdatesToPin returns the updates that set OnDelete, so that a lost pod is recreated from the current template. That
-// is needed if every node already runs the template, or if migrated data requires it. Without OnDelete, Kubernetes uses
-// the template only once all pods are updated and ready.
+// is needed if every node already runs the template, or if the earlier revision may be unable to open data that the
+// template's binary has migrated. Without OnDelete, Kubernetes uses the template only once all pods are updated and
+// ready.
 func (f *Planner) UpdatesToPin() (updates []workload.Update) {
 	seen := map[*setDecision]bool{}
 	for _, ordinal := range f.states.ExpectedNodes() {
@@ -46,7 +47,8 @@ func (f *Planner) UpdatesToPin() (updates []workload.Update) {
 		state, decision := f.states.ByOrdinal[ordinal], f.decisionFor(ordinal)
 		seen[decision] = true
 		unfinished := network.IsRevisionFailed(f.vnet, state.TemplateRevision) || slices.ContainsFunc(decision.nodes, func(ordinal int) bool {
-			return f.states.ByOrdinal[ordinal].ExpectsPod && (f.states.ByOrdinal[ordinal].PodRevision != state.TemplateRevision || network.TransitionOf(f.vnet, ordinal) != nil)
+			return f.states.ByOrdinal[ordinal].ExpectsPod &&
+				(f.states.ByOrdinal[ordinal].PodRevision != state.TemplateRevision || network.TransitionOf(f.vnet, ordinal) != nil)
 		})
 		if !unfinished || decision.base == state.TemplateRevision && f.isSuperseded(ordinal, state.NextPodRevision) {
 			updates = append(updates, workload.Update{Ordinal: ordinal, Strategy: workload.PinTemplate})

@@ -10,8 +10,9 @@ import (
 
 // This file relates revisions and images to the upgrades of the chain.
 
-// FutureUpgrades returns the entries of spec.upgrades that have not started. If status.upgrades is full, an entry that
-// is listed before a started entry counts as past, because its record may have been dropped.
+// FutureUpgrades returns the entries of spec.upgrades that have not started. An upgrade has started if status.upgrades
+// has a record of it. That list drops old records when it is full. In that case, a spec entry without a record also
+// counts as past if it is listed before a started upgrade.
 func FutureUpgrades(vnet *v1alpha1.ValidatorNetwork) (future []v1alpha1.UpgradeSpec) {
 	for _, entry := range vnet.Spec.Upgrades {
 		if network.UpgradeRecord(vnet, entry.Name) == nil {
