@@ -8,8 +8,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/operation"
 )
 
-// This file renders suggested commands for one user. It adds that user's kubectl flags, such as --context and -n, so
-// that a command can be pasted into a shell.
+// This file renders Advice, a message that contains suggested commands, for one user (the caller). It adds that user's
+// kubectl flags, such as --context and -n, so that a command can be pasted into a shell.
 
 // The values of Caller.Via: the user has started Rollcall through the kubectl plugin, or through an Argo workflow.
 // Any other value means that the user runs Rollcall's container directly, with environment variables.
@@ -18,8 +18,8 @@ const (
 	ViaWorkflow = "Workflow"
 )
 
-// Caller describes how the user who reads the advice connects to the cluster, and which ValidatorNetwork the user has
-// selected. An empty field means that the user's default applies.
+// Caller is the user who has invoked Rollcall. It describes how the user who reads the advice connects to the cluster,
+// and which ValidatorNetwork the user has selected. An empty field means that the user's default applies.
 type Caller struct {
 	Via                                             string // ViaPlugin, ViaWorkflow or empty
 	Kubeconfig, Context, Server, Namespace, Network string
@@ -74,7 +74,7 @@ func (caller Caller) formatForSentence(command Command) string {
 		return command.Args
 	case command.Type == TypeSetting:
 		return caller.formatSetting(command)
-	case command.ManagedBy != "": // also print the command: some fields are in no manifest
+	case command.ManagedBy != "": // the command is printed too, because the field may not be in Git
 		return fmt.Sprintf("change %s in Git, because %s manages it (for a field that is not in Git: %s)", command.Object,
 			command.ManagedBy, caller.Line(command))
 	}
@@ -112,7 +112,7 @@ func (caller Caller) Line(command Command) string {
 	callerFlags := caller.settingsMissingFrom(command).formatFlags()
 	switch {
 	case command.Pipe == "" && (caller.FlagsFirst || strings.Contains(command.Args, " -- ")):
-		// Kubectl exec would pass trailing flags to the container.
+		// The flags must precede " -- ", because kubectl exec passes everything after it to the container.
 		return joinWords(binary, callerFlags, commandFlags, args)
 	case command.Pipe == "":
 		return joinWords(binary, commandFlags, args, callerFlags)
@@ -124,7 +124,7 @@ func (caller Caller) Line(command Command) string {
 
 // settingsMissingFrom returns the caller's connection settings that a command needs and does not specify itself.
 func (caller Caller) settingsMissingFrom(command Command) Caller {
-	if command.External {
+	if command.External { // the command is not about the caller's network
 		return Caller{}
 	}
 	if command.Context != "" {

@@ -48,7 +48,7 @@ var (
 	RunOperationAgain = Command{Type: TypeRepeat, Name: "run the operation again"}
 )
 
-// The inputs that select a network.
+// The commands that ask the user to set an input, such as a flag, that selects the ValidatorNetwork.
 var (
 	NetworkSetting   = Command{Type: TypeSetting, Name: operation.ParamNetwork}
 	NamespaceSetting = Command{Type: TypeSetting, Name: "namespace"}
@@ -61,7 +61,8 @@ func Kubectl(format string, args ...any) Command {
 }
 
 // WithParameter returns the command with one parameter of its operation set. It returns the command unchanged if the
-// value is the default, or if the command has no such parameter.
+// value is the default, if the command has no such parameter, or if the parameter is implicit (the plugin determines
+// its value, and has no flag for it).
 func (c Command) WithParameter(parameter string, value any) Command {
 	text := fmt.Sprint(value)
 	definition, accepted := c.submittedOperation().Parameter(parameter)
@@ -82,8 +83,8 @@ func (c Command) InNamespace(namespace string) Command {
 	return c
 }
 
-// NetworkGrant returns the command with a fixed ValidatorNetwork and namespace, which are printed in place of the
-// user's own.
+// ForNetwork returns the command with a fixed ValidatorNetwork and namespace, which are printed in place of the user's
+// own.
 func (c Command) ForNetwork(namespace, network string) Command {
 	c.Namespace, c.Network = namespace, network
 	return c

@@ -2,13 +2,13 @@ package remedy
 
 import "github.com/rollcall-dev/rollcall/internal/operation"
 
-// WithConsentFlagsFrom copies flags from an interrupted command to the suggested commands that continue its work. It
-// copies only the flags with which the user accepted a risk, such as --allow-pause (the chain may stop producing
-// blocks for a moment). It never copies a confirmation such as --yes or --old-is-stopped, which the user must give
-// again.
+// WithConsentFlagsFrom is for the advice that follows an interrupted command. Some commands in that advice continue the
+// interrupted work, and it returns the advice with flags of the interrupted command copied to them. It copies only the
+// flags with which the user accepted a risk, such as --allow-pause (the chain may stop producing blocks for a moment).
+// It never copies a confirmation such as --yes or --old-is-stopped, which the user must give again.
 func (a Advice) WithConsentFlagsFrom(interrupted Command) Advice {
 	return a.MapCommands(func(suggested Command) Advice {
-		mainArgument := suggested.submittedOperation().Command.Argument
+		mainArgument := suggested.submittedOperation().Command.Argument // the parameter that is the positional argument
 		var copiedParameters []string
 		switch {
 		case suggested.External: // the command is not about this network, so nothing is copied

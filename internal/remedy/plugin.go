@@ -12,8 +12,8 @@ import (
 // argument in capitals, such as "IMAGE", is a placeholder that the user must fill in. A test of the plugin checks
 // that each command parses.
 
-// Run returns the command that submits the named operation. A required argument is printed as a placeholder until
-// WithParameter sets it.
+// Run does not execute anything: it returns the command that submits the named operation. A required argument is
+// printed as a placeholder until WithParameter sets it.
 func Run[T ~string](name T, values operation.Values) Command {
 	op := operation.Get(name)
 	c := Command{Type: TypeOperation, Name: cmp.Or(op.Command.Name, string(name))}
@@ -70,7 +70,7 @@ func UpgradeTo(image string) Command { return Upgrade().WithParameter(operation.
 // Recover restarts a halted chain.
 func Recover() Command { return Run(operation.Recover, nil) }
 
-// RecoverWith restarts a halted chain with an image, which may be empty.
+// RecoverWith restarts a halted chain with the given image. If image is empty, it is the same as Recover.
 func RecoverWith(image string) Command { return Recover().WithParameter(operation.ParamImage, image) }
 
 func plugin(name string, args ...string) Command {
@@ -83,13 +83,15 @@ func Doctor() Command { return plugin("doctor") }
 // Status prints the state of the network.
 func Status() Command { return plugin("status") }
 
-// Reinstate takes validators off the retired list, so that the network stakes and runs them again.
+// Reinstate takes validators off the retired list (the validators that a user has removed by name), so that the network
+// stakes and runs them again.
 func Reinstate(names ...string) Command { return plugin("reinstate", names...) }
 
 // AddCandidate generates and funds the keys of a new validator.
 func AddCandidate(name string) Command { return plugin("add-candidate", name, "--from", "ACCOUNT") }
 
-// RestoreCandidate repeats the workload edits of add-candidate for a validator whose keys already exist.
+// RestoreCandidate runs add-candidate for a validator whose keys already exist. The command then only repeats its edits
+// of the workload.
 func RestoreCandidate(name string) Command { return plugin("add-candidate", name) }
 
 // PrintRBAC prints the RBAC objects that Rollcall's Jobs and Workflows need.
@@ -135,7 +137,7 @@ func AwaitLock() Command { return plugin("lock", "--wait", "10m") }
 // ForceUnlock releases the network's lock, if it is still held under the given ID.
 func ForceUnlock(id string) Command { return plugin("force-unlock", id, "--reason", "TEXT") }
 
-// Adopt brings validators that already run under Rollcall's management.
+// Adopt makes Rollcall manage validators that are already running.
 func Adopt() Command { return plugin("adopt") }
 
 // AdoptDryRun prints which operations work on each node.
@@ -145,7 +147,7 @@ func AdoptDryRun() Command { return plugin("adopt", "--dry-run") }
 // non-validator nodes.
 func PauseRollouts() Command { return plugin("adopt", "--pause-rollouts", "--no-followers") }
 
-// AdoptSpare adopts a node that may be staked later.
+// AdoptSpare adopts a chain node that is not a validator yet, but can be staked later.
 func AdoptSpare(name string) Command { return plugin("adopt", "--spare", name) }
 
 // ForgetChain removes the records of a chain that was reset.
@@ -154,7 +156,7 @@ func ForgetChain() Command { return plugin("forget-chain") }
 // Restore restores a backup.
 func Restore() Command { return plugin("restore", "BACKUP", "--identity", "FILE") }
 
-// ShowOnlyTx prints the prepared transaction, if there is only one.
+// ShowOnlyTx is ShowTx without a validator's name. It works if exactly one transaction waits for a signature.
 func ShowOnlyTx() Command { return plugin("tx show") }
 
 // NewDevnet prints the manifest of a new chain.

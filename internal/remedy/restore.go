@@ -5,8 +5,8 @@ import (
 	"unicode"
 )
 
-// RestoreAdvice rebuilds Advice from its stored form: the text from Advice.String, and the commands from
-// Advice.Commands. The result always has the given text.
+// RestoreAdvice rebuilds Advice (a message with suggested commands in it) from its stored form: the text from
+// Advice.String, and the commands from Advice.Commands. The result always has the given text.
 //
 // A command that does not occur in the text is omitted. That happens if the text was shortened, or was overwritten by
 // an older Rollcall release that does not store commands.

@@ -34,7 +34,8 @@ const (
 	Wait                Task = "Wait"
 )
 
-// subjectKey is the entry of Command.Values that names the field or the parameter of a task.
+// subjectKey is the key in Command.Values under which a task stores its subject: the field or the parameter that the
+// user must set.
 const subjectKey = "name"
 
 // WithText returns the task as a Command with the given wording. The wording must not contain another command.
@@ -56,7 +57,7 @@ func SetFieldTask(verb, path string) Command { return SetField.withSubject(path,
 // phrase.
 func SetParameterTask(name, phrase string) Command { return SetParameter.withSubject(name, phrase) }
 
-// Task returns the task; empty for a command of another type.
+// Task returns the task that the command stands for; empty unless the command's type is TypeTask.
 func (c Command) Task() Task {
 	if c.Type != TypeTask {
 		return ""

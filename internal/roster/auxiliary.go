@@ -8,9 +8,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy/edit"
 )
 
-// This file handles auxiliary nodes: all chain nodes other than a validator's primary node. There are two kinds. A
-// redundant node shares a validator's remote signer, and is an entry of spec.workload.nodes with signsFor. A
-// follower, such as a sentry, signs nothing.
+// Each validator has one primary chain node. This file handles all other chain nodes, called auxiliary nodes. There are
+// two kinds. A redundant node is an additional node of a validator that uses the same remote signer. Its entry in
+// spec.workload.nodes names that validator in signsFor. A follower, such as a sentry, signs nothing.
 //
 // A Layout identifies every chain node by a number, its ordinal. Auxiliary nodes have ordinals too, so that the same
 // code can restart them. They do not count as validators, and have no key, stake or entry in status.roster.
@@ -75,7 +75,8 @@ func (l Layout) ValidatorsOf(nodes Ordinals) Ordinals {
 	return validators.Union(nil) // sorts, and removes duplicates
 }
 
-// NodesOf returns all nodes of the given validators.
+// NodesOf returns the primary and the redundant nodes of the given validators. A primary node has the ordinal of its
+// validator.
 func (l Layout) NodesOf(validators Ordinals) Ordinals {
 	redundant := slices.DeleteFunc(l.AuxiliaryNodes(), func(node int) bool {
 		return IsFollower(node) || !validators.Has(l.ValidatorOf(node))

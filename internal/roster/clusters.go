@@ -17,7 +17,7 @@ import (
 type placement struct {
 	clusters         []string          // spec.clusters.names
 	defaultCluster   string            // spec.clusters.default
-	recordedClusters map[string]string // by validator name, from status.roster; the key "" is the shared StatefulSet
+	recordedClusters map[string]string // each validator's cluster in status.roster, by name; "" is the key of the StatefulSet that all validators share
 	validatorsInUse  []string          // validators with a stake, voting power or an unfinished restart
 	hasTemplate      bool              // spec.workload.template is set
 }
@@ -37,7 +37,9 @@ func placementOf(vnet *v1alpha1.ValidatorNetwork) *placement {
 	specAssignsClusters := spec.Default != "" ||
 		slices.ContainsFunc(vnet.Spec.Workload.Nodes, func(node v1alpha1.NodeSpec) bool { return node.Cluster != "" }) ||
 		slices.ContainsFunc(vnet.Spec.Workload.Followers, func(f v1alpha1.FollowerSpec) bool { return f.Cluster != "" })
-	if !specAssignsClusters && len(clustersInUse) <= 1 { // after a migration, a network may return to one cluster
+	// The status can still name a cluster after all validators were moved there and the assignments were removed from
+	// the spec. Such a network counts as a single-cluster network again.
+	if !specAssignsClusters && len(clustersInUse) <= 1 {
 		return nil
 	}
 	p := &placement{clusters: spec.Names, defaultCluster: spec.Default, recordedClusters: map[string]string{},
@@ -50,7 +52,9 @@ func placementOf(vnet *v1alpha1.ValidatorNetwork) *placement {
 			}
 		}
 		if slices.Contains(RetiredNames(vnet), entryName(vnet, e)) {
-			e.Transition = nil // an unfinished restart alone does not keep a retired validator in use
+			// A user has removed this validator by name (retired it). Its Transition, the record of an unfinished restart,
+			// must not make it count as in use. e is a copy, so the status does not change.
+			e.Transition = nil
 		}
 		if isInUse(&e) {
 			p.validatorsInUse = append(p.validatorsInUse, entryName(vnet, e))
@@ -80,8 +84,8 @@ func (l Layout) Cluster(ordinal int) string {
 	return cmp.Or(l.placement.recordedClusters[l.Name(ordinal)], l.SpecifiedCluster(ordinal))
 }
 
-// SpecifiedCluster returns the cluster that the spec assigns to a chain node. It differs from Cluster until a
-// requested move has finished.
+// SpecifiedCluster returns the cluster that the spec assigns to a chain node. After a user has assigned the node to
+// another cluster, the result differs from that of Cluster until the node has moved.
 func (l Layout) SpecifiedCluster(ordinal int) string {
 	if !l.IsMultiCluster() {
 		return ""
@@ -130,10 +134,10 @@ func (l Layout) ClusterOfStatefulSet(name string) string {
 	return ""
 }
 
-// MayBeUnreachable reports whether operations may continue although a chain node's cluster is unreachable. That is
-// true for a follower (a non-validator node, such as a sentry). It is also true for a validator that the network no
-// longer wants and that has left the chain. A lost cluster therefore stops blocking operations once its validators
-// are replaced.
+// MayBeUnreachable reports whether operations are allowed to continue although a chain node's cluster is unreachable.
+// That is true for a follower (a non-validator node, such as a sentry). It is also true for a validator that has left
+// the chain, and that is retired or is no longer among the validators that should be staked (the members). A lost
+// cluster therefore stops blocking operations once its validators are replaced.
 func (l Layout) MayBeUnreachable(ordinal int) bool {
 	if IsFollower(ordinal) {
 		return l.IsMultiCluster()

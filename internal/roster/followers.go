@@ -18,7 +18,7 @@ const firstFollower = 2_000_000_000
 // IsFollower reports whether an ordinal is that of a follower: a full node that signs for no validator.
 func IsFollower(ordinal int) bool { return ordinal >= firstFollower }
 
-// WithoutFollowers returns the given nodes that belong to a validator.
+// WithoutFollowers returns the given nodes, except for the followers.
 func WithoutFollowers(nodes Ordinals) Ordinals {
 	if !slices.ContainsFunc(nodes, IsFollower) {
 		return nodes
@@ -69,7 +69,7 @@ func (l Layout) checkFollowers() error {
 		return nil
 	}
 	type podLocation struct{ cluster, deployment, pod string }
-	owners := map[podLocation]string{}
+	nodeNameByPod := map[podLocation]string{}
 	for _, ordinal := range l.NamedNodes() {
 		node, location := l.NodeSpec(ordinal), podLocation{cluster: l.Cluster(ordinal)}
 		location.deployment = node.Deployment
@@ -78,15 +78,15 @@ func (l Layout) checkFollowers() error {
 		}
 		var problem string
 		switch ordinalOfName, _ := l.Ordinal(node.Name); {
-		case !IsFollower(ordinal): // a validator's node only records its pod below
+		case !IsFollower(ordinal): // only followers are checked; the pod of any other node is just recorded below
 		case ordinalOfName != ordinal:
 			problem = "another node has that name"
 		case node.StatefulSet == l.statefulSetPattern && !l.HasNamedValidators():
 			problem = "each pod of StatefulSet " + l.statefulSetPattern + " is a validator"
-		case owners[location] != "":
-			problem = "its pod belongs to " + owners[location]
+		case nodeNameByPod[location] != "":
+			problem = "its pod belongs to " + nodeNameByPod[location]
 		}
-		owners[location] = l.DisplayName(ordinal)
+		nodeNameByPod[location] = l.DisplayName(ordinal)
 		if problem != "" {
 			return fault.New(fault.Config, "entry %s of spec.workload.followers is invalid", node.Name).Because("%s", problem).
 				WithAdvice("correct or remove the entry: %s", edit.Network(l.networkMeta))

@@ -16,7 +16,7 @@ import (
 // Kind is the kind of Kubernetes object that runs a chain node.
 type Kind string
 
-// The kinds of workload. A node whose pod is found by a label selector has the empty kind.
+// The kinds of workload. The kind is empty if the spec gives only a label selector for a node's pod.
 const (
 	StatefulSet Kind = "StatefulSet"
 	Deployment  Kind = "Deployment"
@@ -87,7 +87,7 @@ func (l Layout) HasDeployments() bool {
 	return slices.ContainsFunc(l.NamedNodes(), func(node int) bool { return l.Workload(node).Kind == Deployment })
 }
 
-// PodNameVaries reports whether a node's next pod may have another name.
+// PodNameVaries reports whether a node's pod can get a different name when it is recreated.
 func (l Layout) PodNameVaries(ordinal int) bool {
 	kind := l.Workload(ordinal).Kind
 	return kind == "" || kind == Deployment
@@ -115,7 +115,7 @@ func (l Layout) RequireRestartable(ordinal int) error {
 
 // RequirePodTemplate returns a fault.Refused error if the node has no pod template that Rollcall can edit.
 func (l Layout) RequirePodTemplate(ordinal int) error {
-	if l.Workload(ordinal).Kind != OperatorPod {
+	if l.Workload(ordinal).Kind != OperatorPod { // the only other nodes without a template are the watch-only nodes
 		return l.RequireRestartable(ordinal)
 	}
 	return fault.New(fault.Refused, "Rollcall can only restart %s", l.DisplayName(ordinal)).

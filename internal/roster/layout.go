@@ -22,24 +22,24 @@ const NamePlaceholder = "{name}"
 // Layout lists the chain nodes of a network, and maps each to its name, workload, pod and Secret.
 //
 // Each node is identified by a number, its ordinal. A validator's ordinal is its index in spec.workload.names, or its
-// pod's ordinal in the shared StatefulSet. Validators join the network in that order. Auxiliary nodes have very high
-// ordinals. They are followers (non-validators, such as sentries), and redundant nodes that share a validator's
-// remote signer.
+// pod's ordinal in the shared StatefulSet. Validators join the network in that order. All other chain nodes are called
+// auxiliary nodes, and have very high ordinals. They are followers (non-validators, such as sentries), and redundant
+// nodes that share a validator's remote signer.
 type Layout struct {
 	statefulSetPattern  string // spec.workload.statefulSet
 	namespace           string
 	networkMeta         *metav1.ObjectMeta // the ValidatorNetwork's metadata, for suggested commands
-	names               []string           // nil with a shared StatefulSetName
+	names               []string           // the validators' names, by ordinal; nil if they share one StatefulSet
 	listedCount         int                // how many names come from the spec; the rest are only in status.roster
 	retired             []string           // validators that a user has removed by name
 	members             []string           // validators that the last scaling operation chose to stake
-	preferredCandidates []string           // non-members that join before the other non-members
+	preferredCandidates []string           // validators that are added first when the validator count rises
 	keys                v1alpha1.KeysSpec
 	nodes               []v1alpha1.NodeSpec
 	redundantNodes      []v1alpha1.NodeSpec // redundant nodes that share a validator's remote signer (signsFor)
 	followers           []v1alpha1.FollowerSpec
 	pods                map[int]string // the current pod of each node whose pod name varies; see WithPods
-	firstOrdinal        int            // lowest ordinal of the shared StatefulSetName
+	firstOrdinal        int            // lowest ordinal of the shared StatefulSet
 	cosmovisor          *bool
 	placement           *placement // nil unless the network spans several clusters
 	// canGenerateKeys is true if the plugin can generate a validator's keys for the chain.
@@ -62,6 +62,7 @@ func LayoutOf(vnet *v1alpha1.ValidatorNetwork) Layout {
 	layout.followers = vnet.Spec.Workload.Followers
 	layout.canGenerateKeys = vnet.Spec.Chain.Adapter == "cosmos" && vnet.Spec.Stake.Amount != ""
 	if !layout.HasNamedValidators() && len(vnet.Spec.Workload.Names) > 0 && len(layout.nodes) > 0 {
+		// The spec lists validators by name and has per-node settings, so each StatefulSet defaults to its validator's name.
 		layout.statefulSetPattern = NamePlaceholder
 	}
 	if !strings.Contains(layout.statefulSetPattern, NamePlaceholder) {
@@ -80,8 +81,9 @@ func LayoutOf(vnet *v1alpha1.ValidatorNetwork) Layout {
 // Cosmovisor returns spec.workload.cosmovisor; nil if it is absent.
 func (l Layout) Cosmovisor() *bool { return l.cosmovisor }
 
-// ListedRetiredNames returns the validators that a user has removed by name, and that must stay out of the network. If a
-// manifest without spec.retired has replaced the object, the copy of the list in the status applies.
+// RetiredNames returns the retired validators: those that a user has removed by name, and that must stay out of the
+// network. The list is spec.retired. Applying a manifest that lacks the field can erase it, and the copy in
+// status.retired is then used.
 func RetiredNames(vnet *v1alpha1.ValidatorNetwork) []string {
 	if vnet.Spec.Retired != nil {
 		return vnet.Spec.Retired
@@ -94,7 +96,7 @@ func (l Layout) HasNamedValidators() bool {
 	return strings.Contains(l.statefulSetPattern, NamePlaceholder)
 }
 
-// Name returns a node's name from the spec, or its pod's name in a shared StatefulSetName.
+// Name returns a node's name from the spec, or its pod's name in a shared StatefulSet.
 func (l Layout) Name(ordinal int) string {
 	if IsAuxiliary(ordinal) {
 		return l.auxiliaryEntry(ordinal).Name
@@ -145,7 +147,7 @@ func (l Layout) validatorNamed(name string) (ordinal int, ok bool) {
 	return i, i >= 0
 }
 
-// StatefulSetName returns the name of the StatefulSetName that runs a node; empty for any other workload.
+// StatefulSetName returns the name of the StatefulSet that runs a node; empty for any other workload.
 func (l Layout) StatefulSetName(ordinal int) string {
 	return l.Workload(ordinal).NameIfKind(StatefulSet)
 }
@@ -210,7 +212,7 @@ func (l Layout) endOrdinal() int {
 	return firstAuxiliary
 }
 
-// IsRetired reports whether a validator is retired.
+// IsRetired reports whether a user has removed a validator by name; see RetiredNames.
 func (l Layout) IsRetired(ordinal int) bool { return slices.Contains(l.retired, l.Name(ordinal)) }
 
 // WithRetired returns a copy of the layout in which the named validators are retired too. It returns an error for an
@@ -250,15 +252,15 @@ func (l Layout) ListedRetiredNames() []string {
 	})
 }
 
-// WithRetirementCleared returns a copy of the layout in which the named validators are no longer retired. They may
-// then join again when the validator count rises.
+// WithRetirementCleared returns a copy of the layout in which the named validators are no longer retired. They can then
+// join again when the validator count rises.
 func (l Layout) WithRetirementCleared(names []string) Layout {
 	l.retired = slices.DeleteFunc(slices.Clone(l.retired), func(name string) bool { return slices.Contains(names, name) })
 	return l
 }
 
-// WithReinstated returns a copy of the layout in which the named validators are no longer retired, and are members
-// again.
+// WithReinstated is like WithRetirementCleared, but also makes the named validators members again, so that they should
+// be staked now.
 func (l Layout) WithReinstated(names []string) Layout {
 	l = l.WithRetirementCleared(names)
 	if l.HasMembers() {

@@ -17,8 +17,8 @@ import (
 // candidate is any other validator that could be added. A Layout lists the validators in the order in which they
 // join, and identifies each by a number, its ordinal.
 
-// Members returns the names of the network's members. It is empty for a network that no operation has compared with
-// the chain yet. Older Rollcall releases recorded only a count and no status.members, so for their networks the
+// Members returns the names of the network's members. It is empty until an operation has checked on the chain which
+// validators are staked. Older Rollcall releases recorded only a count and no status.members, so for their networks the
 // members are derived from status.roster.
 func Members(vnet *v1alpha1.ValidatorNetwork) []string {
 	if len(vnet.Status.Members) > 0 || !HasAcceptedPlan(vnet) {
@@ -27,8 +27,8 @@ func Members(vnet *v1alpha1.ValidatorNetwork) []string {
 	var staked, others []string
 	for _, entry := range vnet.Status.Roster {
 		switch name := entryName(vnet, entry); {
-		case slices.Contains(vnet.Spec.Retired, name) || slices.Contains(vnet.Status.Retired, name):
-		case hasStake(entry) || chain.Status(entry.State) == chain.Moved:
+		case slices.Contains(vnet.Spec.Retired, name) || slices.Contains(vnet.Status.Retired, name): // never a member
+		case hasStake(entry) || chain.Status(entry.State) == chain.Moved: // Moved: another network runs the validator's key now
 			staked = append(staked, name)
 		default:
 			others = append(others, name)
@@ -39,7 +39,9 @@ func Members(vnet *v1alpha1.ValidatorNetwork) []string {
 	return all[:min(count, len(all))]
 }
 
-// HasAcceptedPlan reports whether an operation of any Rollcall release has set the network's validator count.
+// HasAcceptedPlan reports whether an operation of any Rollcall release has set the network's validator count. The
+// evidence is a successful scaling operation in the history, or a count that Rollcall itself has written, in
+// status.manifests.
 func HasAcceptedPlan(vnet *v1alpha1.ValidatorNetwork) bool {
 	hasSetCount := func(op v1alpha1.Operation) bool {
 		return op.Phase == v1alpha1.OperationSucceeded &&
@@ -66,7 +68,7 @@ func preferredCandidates(vnet *v1alpha1.ValidatorNetwork) []string {
 		switch name := entryName(vnet, entry); {
 		case hasStake(entry):
 			staked = append(staked, name)
-		case slices.Contains(vnet.Status.Retired, name):
+		case slices.Contains(vnet.Status.Retired, name): // the caller ignores those that are still in spec.retired
 			unretired = append(unretired, name)
 		}
 	}
@@ -161,7 +163,8 @@ func (l Layout) AppendAddCandidateAdvice(advice remedy.Advice, ordinal int) reme
 // NextValidatorToJoin returns the validator that joins when the validator count rises from count to count+1. If
 // spec.workload.names has no name left, IsUnlisted is true for the result.
 func (l Layout) NextValidatorToJoin(count int) int {
-	before, _ := l.ValidatorsForCount(count) // with too few names, both results are the same
+	// The errors mean that there are too few names. before and after are then equal, and the result is endOrdinal.
+	before, _ := l.ValidatorsForCount(count)
 	after, _ := l.ValidatorsForCount(count + 1)
 	return append(after.Without(before), l.endOrdinal())[0]
 }
@@ -190,9 +193,9 @@ func (l Layout) IsRetiredOrSkipped(ordinal int) bool {
 
 // ValidatorCountForReplicas converts the replica count of the shared StatefulSet into a number of validators.
 //
-// Retired validators never count. A skipped validator normally does not count, because its pod runs only so that
-// members with higher ordinals can run. Replicas beyond the last member, however, are a request for more validators.
-// Skipped validators are the first to join in that case, so they count too.
+// Retired validators never count. A skipped validator normally does not count, because its pod exists only to fill the
+// gap: a StatefulSet cannot omit an ordinal. Replicas beyond the last member, however, are a request for more
+// validators. Skipped validators are the first to join in that case, so they count too.
 func (l Layout) ValidatorCountForReplicas(replicas int) int {
 	var pods Ordinals
 	for ordinal := l.firstOrdinal; ordinal < l.firstOrdinal+replicas; ordinal++ {
@@ -209,6 +212,8 @@ func (l Layout) ValidatorCountForReplicas(replicas int) int {
 
 // withMembers returns a copy of the layout that has the network's members and preferred candidates.
 func (l Layout) withMembers(vnet *v1alpha1.ValidatorNetwork) Layout {
+	// Remembering the members by name is a safety measure. Without it, the members would be the first validators of the
+	// list, and reordering spec.workload.names would change which validators are staked. Only a test can disable it.
 	if control.Disabled("members-by-name") {
 		return l
 	}

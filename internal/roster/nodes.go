@@ -35,7 +35,7 @@ func (l Layout) SecretName(ordinal int) string {
 	return l.ExpandPlaceholders(cmp.Or(l.NodeSpec(ordinal).Secret, l.keys.Secret), ordinal)
 }
 
-// ConsensusKeyEntry returns the entry of a validator's Secret that holds its consensus key.
+// ConsensusKeyEntry returns the name under which a validator's Secret stores the consensus key in its data.
 func (l Layout) ConsensusKeyEntry(ordinal int) string {
 	return l.ExpandPlaceholders(cmp.Or(l.NodeSpec(ordinal).ConsensusEntry, l.keys.ConsensusEntry), ordinal)
 }
@@ -67,7 +67,7 @@ func (l Layout) RequireChangeableKey(ordinal int) error {
 			Because("it runs in %s, and not in a StatefulSet of its own", l.Workload(ordinal)).
 			WithAdvice("move it to a StatefulSet of its own, or replace the validator: %s", remedy.Replace(l.Name(ordinal)))
 	}
-	if l.PublicKey(ordinal) == nil {
+	if l.PublicKey(ordinal) == nil { // the key is in a Secret
 		return nil
 	}
 	return fault.New(fault.Refused, "Rollcall cannot change the consensus key or the signer of %s", l.DisplayName(ordinal)).

@@ -48,7 +48,7 @@ func (l Layout) Workloads() map[Workload]int {
 	for _, ordinal := range slices.Backward(l.workloadRepresentatives()) {
 		all[l.Workload(ordinal)] = ordinal
 	}
-	delete(all, Workload{}) // the zero value stands for nodes that Rollcall only watches
+	delete(all, Workload{}) // nodes that are found by a label selector have no workload, and cannot be restarted
 	return all
 }
 
@@ -63,8 +63,8 @@ func (l Layout) SharesStatefulSet(ordinal int) bool {
 		slices.ContainsFunc(l.followers, func(f v1alpha1.FollowerSpec) bool { return f.Replica > 0 && inSet(f.Name) })
 }
 
-// NamedNodes returns the nodes that the spec lists by name, as opposed to the pods of a StatefulSetName shared by
-// all validators.
+// NamedNodes returns the nodes that the spec lists by name, as opposed to the pods of a StatefulSet shared by all
+// validators.
 func (l Layout) NamedNodes() (all Ordinals) {
 	for ordinal := range l.names {
 		all = append(all, ordinal)
@@ -73,8 +73,8 @@ func (l Layout) NamedNodes() (all Ordinals) {
 }
 
 // ExpandPlaceholdersForName replaces the placeholders, such as {name}, in a pattern of spec.keys for the named
-// validator. That validator need not be in spec.workload.names. It is used for the validator whose StatefulSet
-// spec.workload.template names as the model for new validators.
+// validator. That validator need not be in spec.workload.names. For example, spec.workload.template names a StatefulSet
+// that is copied for new validators, and the validator of that StatefulSet can be unlisted.
 func (l Layout) ExpandPlaceholdersForName(pattern, name string) (string, error) {
 	if ordinal, ok := l.Ordinal(name); ok && !l.IsUnlisted(ordinal) {
 		return l.ExpandPlaceholders(pattern, ordinal), nil
@@ -88,8 +88,8 @@ func (l Layout) ExpandPlaceholdersForName(pattern, name string) (string, error) 
 	return l.ExpandPlaceholders(pattern, 0), nil
 }
 
-// ValidatorNameOfStatefulSet extracts a validator's name from the name of its StatefulSetName. The validator need not
-// be listed.
+// ValidatorNameOfStatefulSet extracts a validator's name from the name of its StatefulSet. The validator need not be in
+// spec.workload.names.
 func (l Layout) ValidatorNameOfStatefulSet(statefulSet string) (name string, ok bool) {
 	prefix, suffix, _ := strings.Cut(l.statefulSetPattern, NamePlaceholder)
 	name, ok = strings.CutPrefix(statefulSet, prefix)

@@ -17,8 +17,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// An Argo controller selects its Workflows by instanceLabel, and sets phaseLabel on those that it has picked
-// up.
+// Argo's labels on a Workflow. A controller handles only the Workflows whose instanceLabel has its own instance ID. It
+// sets phaseLabel on a Workflow when it picks that Workflow up.
 const (
 	instanceLabel = workflow.WorkflowFullName + "/controller-instanceid"
 	phaseLabel    = workflow.WorkflowFullName + "/phase"
@@ -56,13 +56,14 @@ func (e *NoControllerError) Error() string {
 
 // explain returns the error with its usual causes. consequence describes what happened to the Workflow.
 func (e *NoControllerError) explain(consequence remedy.Advice) error {
-	instance := "requires an instance ID"
+	instanceProblem := "requires an instance ID"
 	if e.InstanceID != "" {
-		instance = fmt.Sprintf("has another instance ID than %q", e.InstanceID)
+		instanceProblem = fmt.Sprintf("has another instance ID than %q", e.InstanceID)
 	}
 	return fault.New(fault.Config, "%w%s", e, consequence).
-		Because("the controller is not running, does not watch namespace %s, or %s", e.Run.Namespace, instance).
-		WithAdvice("check it with %s; pass its instance ID with --instanceid, or ROLLCALL_INSTANCE_ID for reconcile", remedy.Kubectl("get pods -A -l app=workflow-controller"))
+		Because("the controller is not running, does not watch namespace %s, or %s", e.Run.Namespace, instanceProblem).
+		WithAdvice("check it with %s; pass its instance ID with --instanceid, or ROLLCALL_INSTANCE_ID for reconcile",
+			remedy.Kubectl("get pods -A -l app=workflow-controller"))
 }
 
 // IsNoController reports whether err wraps a NoControllerError.
@@ -75,7 +76,8 @@ const (
 	startNoticeDelay = 10 * time.Second
 )
 
-// AwaitStart waits until a controller has picked up a Workflow, for at most options.StartTimeout.
+// AwaitStart waits until a controller has picked up a Workflow, for at most options.StartTimeout. If that timeout is
+// zero, it does not wait.
 func (w *Workflows) AwaitStart(ctx context.Context, run Run, options FollowOptions) error {
 	if options.StartTimeout == 0 {
 		return nil
@@ -115,7 +117,8 @@ func (w *Workflows) deleteUnstarted(ctx context.Context, wf *wfv1.Workflow, noCo
 	case apierrors.IsConflict(err): // a controller may just have picked it up
 		return retry.RetryableError(err)
 	case err != nil && !apierrors.IsNotFound(err):
-		return noController.explain(remedy.New("; it may still start unless you run %s", remedy.Kubectl("delete workflow %s", wf.Name).InNamespace(w.namespace)))
+		return noController.explain(remedy.New("; it may still start unless you run %s",
+			remedy.Kubectl("delete workflow %s", wf.Name).InNamespace(w.namespace)))
 	}
 	return noController.explain(remedy.Text("; it was deleted and nothing was changed"))
 }

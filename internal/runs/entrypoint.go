@@ -25,8 +25,9 @@ func fasterEntrypoint(workflowTemplate *wfv1.WorkflowTemplate) string {
 	if perStep.ContainerSet == nil || single.ContainerSet == nil || len(single.ContainerSet.Containers) == 0 {
 		return ""
 	}
-	// Expand the single container into one container for each step of the operation, and compare the
-	// templates.
+	// Derive from the one-container template what an unpatched default entrypoint would be, and compare the two. The
+	// first container becomes one container for each step of the operation. The other containers are helpers, and are
+	// kept.
 	expanded := single.DeepCopy()
 	expanded.Name, expanded.Annotations, expanded.ContainerSet.Containers = perStep.Name, perStep.Annotations, nil
 	for _, step := range operation.Get(workflowTemplate.Name).StepNames() {
@@ -35,7 +36,7 @@ func fasterEntrypoint(workflowTemplate *wfv1.WorkflowTemplate) string {
 		expanded.ContainerSet.Containers = append(expanded.ContainerSet.Containers, container)
 	}
 	for _, container := range single.ContainerSet.Containers[1:] {
-		if slices.Contains(container.Command, spool.Command) {
+		if slices.Contains(container.Command, spool.Command) { // the helper that prints the steps' logs takes their names as arguments
 			container.Args = operation.Get(workflowTemplate.Name).StepNames()
 		}
 		expanded.ContainerSet.Containers = append(expanded.ContainerSet.Containers, container)

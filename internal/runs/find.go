@@ -73,7 +73,7 @@ func (w *Workflows) find(ctx context.Context, name string) (FoundRun, error) {
 	}
 	run := newFoundRun(w, Run{Kind: workflowKind, Namespace: w.namespace, Name: name, UID: string(wf.UID)}, func(parameter string) string {
 		arguments := wf.Spec.Arguments
-		if stored := wf.Status.StoredWorkflowSpec; stored != nil { // it also has the template's defaults
+		if stored := wf.Status.StoredWorkflowSpec; stored != nil { // the stored spec also has the template's default values
 			arguments = stored.Arguments
 		}
 		if p := arguments.GetParameterByName(parameter); p != nil && p.Value != nil {
@@ -81,7 +81,9 @@ func (w *Workflows) find(ctx context.Context, name string) (FoundRun, error) {
 		}
 		return ""
 	})
-	if templateRef := wf.Spec.WorkflowTemplateRef; templateRef != nil { // a drift repair names its operation in a parameter; otherwise it is the template's name
+	// An automatic repair names its operation in a parameter. Any other Workflow runs the operation that has the name of
+	// its WorkflowTemplate.
+	if templateRef := wf.Spec.WorkflowTemplateRef; templateRef != nil {
 		run.Operation = cmp.Or(run.Operation, operation.Name(templateRef.Name))
 	}
 	return run, nil

@@ -32,8 +32,9 @@ func (j Jobs) Submit(ctx context.Context, request Request) (Run, error) {
 	cronJobs := j.Kube.BatchV1().CronJobs(j.Namespace)
 	cronJob, err := cronJobs.Get(ctx, request.Template, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) && operation.Get(request.Template).ChangesKey {
-		// Rollcall's first release can run the operations that change a key, but has no CronJobs for them. Use the CronJob of the operation
-		// roll, and override its operation.
+		// The namespace might have Rollcall's first release installed. That release can run the operations that change
+		// a consensus key, but has no CronJobs for them. Borrow the CronJob of the rolling restart ("roll"), and pass
+		// the requested operation as a parameter.
 		parameters := map[string]string{operation.ParamOperation: request.Template}
 		maps.Copy(parameters, request.Parameters)
 		request.Parameters = parameters
@@ -46,7 +47,8 @@ func (j Jobs) Submit(ctx context.Context, request Request) (Run, error) {
 	if err != nil {
 		return Run{}, kube.WrapAPIError(err, "get", "cronjobs.batch", j.Namespace, request.Template)
 	}
-	// Rollcall's first release would silently ignore noRollback. Its CronJob is recognized by the absence of that variable.
+	// Rollcall's first release would silently ignore the parameter noRollback. A CronJob of that release does not set
+	// the parameter's environment variable.
 	if slices.Contains(request.RequiredParameters, operation.ParamNoRollback) && !hasVariable(cronJob, operation.ParamNoRollback) {
 		return Run{}, unsupportedParameterError("CronJob", j.Namespace, cronJob.Name, operation.ParamNoRollback)
 	}
@@ -148,7 +150,8 @@ func (j Jobs) podRejectedError(ctx context.Context, run Run, options FollowOptio
 		consequence = remedy.Text("it was deleted and nothing was changed")
 	}
 	return fault.New(fault.Config, "%s cannot create its pod; %s", run, consequence).Because("%s", reason).
-		WithAdvice("if the namespace has a CPU or memory quota, add a LimitRange with defaults; see docs/guides/cluster-requirements.md#quotas-and-limit-ranges")
+		WithAdvice(
+			"if the namespace has a CPU or memory quota, add a LimitRange with defaults; see docs/guides/cluster-requirements.md#quotas-and-limit-ranges")
 }
 
 // podSucceeded reports whether all containers of one of a Job's pods have exited with 0. The Job's
@@ -166,8 +169,9 @@ func (j Jobs) podSucceeded(ctx context.Context, run Run) bool {
 	})
 }
 
-// podRejectionReason returns why a Job could not create its first pod, such as a quota or an admission policy, or "" if there is no such
-// failure. It also returns "" without permission to list events, so the caller then keeps waiting.
+// podRejectionReason returns why a Job could not create its first pod, such as a quota or an admission policy, or "" if
+// there is no such failure. If the client is not permitted to list events, the result is also "", and the caller keeps
+// waiting.
 func (j Jobs) podRejectionReason(ctx context.Context, job *batchv1.Job) string {
 	if job.Status.Active+job.Status.Failed+job.Status.Succeeded > 0 {
 		return ""

@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// maxNameLength limits the name of a Workflow or Job. Argo copies the name into a pod label of at most 63 characters, and a resubmission
-// appends a number.
+// maxNameLength limits the name of a Workflow or Job. Argo copies the name into a pod label of at most 63 characters.
+// The other three characters are for a suffix such as "-2", which Workflows.Submit appends if the name is taken.
 const maxNameLength = 60
 
 // hashLength is how many hex digits distinguish names with the same prefix.
@@ -23,9 +23,9 @@ func ShortenName(name string, limit int) string {
 	return strings.TrimRight(name[:limit-hashLength-1], "-.") + "-" + hex.EncodeToString(sum[:])[:hashLength]
 }
 
-// RepairWorkflowName returns the name of the Workflow that Rollcall submits to repair a network's drift. token is the latest fencing token of
-// the network's lock, a number that rises with each acquisition. Concurrent reconciliations see the same token and choose the same name, so
-// only one Workflow is created.
+// RepairWorkflowName returns the name of the Workflow that Rollcall submits when a network has drifted from its desired
+// state. token is the latest fencing token of the network's lock, a number that rises with each acquisition. Concurrent
+// reconciliations see the same token and choose the same name, so only one Workflow is created.
 func RepairWorkflowName(network string, token int64) string {
 	return ShortenName(fmt.Sprintf("repair-%s-%d", network, token+1), maxNameLength)
 }

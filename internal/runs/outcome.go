@@ -15,8 +15,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step/termination"
 )
 
-// Outcome is how a run (the Argo Workflow or Job of an operation) ended, according to Argo or to the Job. That can be wrong; see
-// CorrectedByStatus.
+// Outcome is how a run (the Argo Workflow or Job of an operation) ended, according to Argo or to the Job. Their report
+// can be wrong, for example after a pod was lost; see CorrectedByStatus.
 type Outcome struct {
 	Succeeded bool
 	Failure
@@ -63,7 +63,8 @@ func (f Failure) AsError(headline string) error {
 // code, so it reports no structured failure.
 const TryImageTemplate = "try-image"
 
-// IsLockBusy reports whether the run ended because another run holds the network's lock, or has held it since this run was planned.
+// IsLockBusy reports whether the run ended because another run holds the network's lock, or because another run has
+// acquired the lock after this run's plan was made.
 func (o Outcome) IsLockBusy() bool { return o.Code == fault.LockBusy }
 
 // outcomeOf returns the outcome of a Workflow that has ended. It takes the cause of a failure from the failed pod, because the Workflow's own
@@ -76,7 +77,7 @@ func outcomeOf(w *wfv1.Workflow) Outcome {
 	pod, found := failedAttempt(w)
 	switch {
 	case !found || w.Spec.Shutdown.Enabled():
-		if !strings.HasPrefix(w.Status.Message, "retryStrategy") {
+		if !strings.HasPrefix(w.Status.Message, "retryStrategy") { // such a message says only that Argo did not retry
 			outcome.Failure = parseFailure(w.Status.Message)
 		}
 	case pod.TemplateName == TryImageTemplate:
@@ -90,8 +91,8 @@ func outcomeOf(w *wfv1.Workflow) Outcome {
 	return outcome
 }
 
-// failedAttempt returns the pod that failed the workflow. Attempts that were retried do not
-// count, and the exit handler counts only if nothing else failed.
+// failedAttempt returns the pod that made the Workflow fail. A "node" here is an entry of Argo's status.nodes, not a
+// Kubernetes node. Attempts that were retried do not count, and the exit handler counts only if nothing else failed.
 func failedAttempt(w *wfv1.Workflow) (pod wfv1.NodeStatus, found bool) {
 	retried := map[string]bool{}
 	for _, node := range w.Status.Nodes {
@@ -116,8 +117,9 @@ func failedAttempt(w *wfv1.Workflow) (pod wfv1.NodeStatus, found bool) {
 	return pod, found
 }
 
-// podFailure returns the failure that a step in the pod has reported. Argo gives the pod the message of its first container with an exit code,
-// and that may be a container that Argo has killed during its cleanup. In that case the other containers are searched.
+// podFailure returns the failure that a step in the pod has reported. Argo copies the pod's message from the first
+// container that has an exit code. That can be a container that Argo itself has killed during its cleanup, and not the
+// step that failed. In that case the other containers are searched.
 func podFailure(w *wfv1.Workflow, pod wfv1.NodeStatus) Failure {
 	failure := parseFailure(pod.Message)
 	if failure.Code != fault.OK {
@@ -162,7 +164,8 @@ func containerFailure(reason string, exitCode int, message string) Failure {
 	if message != "" && !strings.HasPrefix(message, "{") {
 		failure.Report.Summary += ": " + oneLine(message)
 	}
-	if message == "" && exitCode == int(fault.Config) || isReport {
+	isGoCrash := message == "" && exitCode == int(fault.Config)
+	if isGoCrash || isReport { // a report that gets here has no error code, so no step chose the exit code
 		return failure
 	}
 	for _, known := range fault.Codes {

@@ -8,8 +8,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// CorrectedByStatus corrects the outcome of a run (the Argo Workflow or Job of an operation) with the ValidatorNetwork's status, which is
-// authoritative. Argo may report success for a pod that was lost with its Kubernetes node, and failure for a run that has done all its work.
+// CorrectedByStatus corrects the outcome of a run (the Argo Workflow or Job of an operation) with the
+// ValidatorNetwork's status, which is authoritative. Argo can report success for a pod that was lost with its
+// Kubernetes node, and failure for a run that has done all its work.
 //
 // operation is the operation that the run was submitted for. Do not call CorrectedByStatus for a dry run, which the status does not record.
 func (o Outcome) CorrectedByStatus(n *v1alpha1.ValidatorNetwork, operation string) Outcome {
@@ -17,7 +18,7 @@ func (o Outcome) CorrectedByStatus(n *v1alpha1.ValidatorNetwork, operation strin
 	switch {
 	case recorded == nil && o.Succeeded:
 		o.Succeeded, o.Failure = false, failureWithoutCode("the pod is reported as succeeded, but the ValidatorNetwork's status has no such run")
-	case recorded == nil:
+	case recorded == nil: // the run failed before it recorded anything, so the reported failure stands
 	case recorded.Phase == v1alpha1.OperationSucceeded:
 		o.Succeeded = true
 	case o.Succeeded:
@@ -38,8 +39,9 @@ func FindSucceededOperation(n *v1alpha1.ValidatorNetwork, uid, operation string)
 	return nil
 }
 
-// findRecordedOperation returns the newest status entry of a run's operation. The run's UID alone is not enough, because one run can record
-// two operations: an upgrade at a halt height first records a rolling restart.
+// findRecordedOperation returns the newest status entry of a run's operation. The run's UID alone is not enough,
+// because one run can record two operations: for example, an upgrade that stops the chain at a given height first
+// records a rolling restart, and then the upgrade itself.
 func findRecordedOperation(n *v1alpha1.ValidatorNetwork, uid, operation string) *v1alpha1.Operation {
 	for _, op := range network.OperationsNewestFirst(n) {
 		if op.Run.UID == uid && op.Type == operation {

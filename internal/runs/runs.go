@@ -20,17 +20,17 @@ type Runner interface {
 	// Submit creates the run of a request.
 	Submit(ctx context.Context, r Request) (Run, error)
 	// Follow waits until a run has ended. An error means that it has not ended, or never started.
-	Follow(ctx context.Context, r Run, w FollowOptions) (Outcome, error)
+	Follow(ctx context.Context, r Run, options FollowOptions) (Outcome, error)
 }
 
 // Request describes a run.
 type Request struct {
 	// Name of the run. It is shortened if necessary.
 	Name string
-	// Template is the name of the WorkflowTemplate or of the CronJob.
+	// Template is the name of the WorkflowTemplate, or of the suspended CronJob that serves as the template of a Job.
 	Template   string
 	Network    string
-	Parameters map[string]string // in addition to network
+	Parameters map[string]string // the operation's parameters, other than "network", which is set from Network
 	// RequiredParameters are the parameters that the run must not ignore. Submit fails if the installed template is known to lack one of them.
 	RequiredParameters []string
 	// InstanceID is the instance ID of the Argo controller; nil to detect it.
@@ -92,8 +92,9 @@ type FollowOptions struct {
 	// StartTimeout bounds the wait for a controller to pick up a Workflow. After it, Follow returns
 	// a NoControllerError.
 	StartTimeout time.Duration
-	// DeleteIfNotStarted deletes a Workflow after StartTimeout, and a Job whose pod is rejected, so that the run cannot start unexpectedly
-	// much later.
+	// DeleteIfNotStarted makes Follow delete a run that does not start, so that it cannot start unexpectedly much
+	// later. That applies to a Workflow that no controller has picked up within StartTimeout, and to a Job whose pod is
+	// rejected.
 	DeleteIfNotStarted bool
 }
 

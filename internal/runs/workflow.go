@@ -90,7 +90,8 @@ func (w *Workflows) template(ctx context.Context, name string) (*wfv1.WorkflowTe
 	return t, kube.WrapAPIError(err, "get", "workflowtemplates.argoproj.io", w.namespace, name)
 }
 
-// maxNameAttempts limits how many names Submit tries if ended Workflows already have the requested name.
+// maxNameAttempts limits how many names Submit tries. It tries another name whenever a finished Workflow has taken the
+// name.
 const maxNameAttempts = 20
 
 // Submit implements Runner. If a Workflow with the request's name is in progress, Submit returns that Workflow. If that Workflow has ended,
@@ -126,7 +127,7 @@ func (w *Workflows) Submit(ctx context.Context, request Request) (Run, error) {
 		}
 		wf, err = w.get(ctx, run.Name)
 		switch {
-		case apierrors.IsNotFound(err): // deleted in the meantime
+		case apierrors.IsNotFound(err): // deleted in the meantime; try the next name
 		case err != nil:
 			return Run{}, kube.WrapAPIError(err, "get", "workflows.argoproj.io", w.namespace, run.Name)
 		case !wf.Status.Fulfilled():

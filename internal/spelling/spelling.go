@@ -3,7 +3,8 @@ package spelling
 
 // Distance returns the Levenshtein distance: the number of bytes to insert, delete or replace.
 func Distance(a, b string) int {
-	// Only one row of the usual table is kept: row[j] is the distance between the part of a read so far and b[:j].
+	// Only one row of the usual table is kept: before iteration i of the outer loop, row[j] is the distance between
+	// a[:i] and b[:j].
 	row := make([]int, len(b)+1)
 	for j := range row {
 		row[j] = j

@@ -18,10 +18,11 @@ import (
 )
 
 // This file handles the backup of a network whose validators run in several Kubernetes clusters (its member clusters).
-// A validator may have moved to another cluster since the backup. Restoring its key to the old cluster would make it
+// A validator might have moved to another cluster since the backup. Restoring its key to the old cluster would make it
 // sign twice. An ordinal is a validator's index in the network.
 
-// secretID is a Secret's name in a backup: CLUSTER/NAME if the network assigns its validators to clusters.
+// secretID returns the name under which a backup stores a validator's Secret: CLUSTER/NAME if the network assigns its
+// validators to clusters, and NAME otherwise.
 func secretID(n *v1alpha1.ValidatorNetwork, ordinal int, name string) string {
 	if cluster := roster.LayoutOf(n).Cluster(ordinal); cluster != "" {
 		return cluster + "/" + name
@@ -33,7 +34,7 @@ func keySecretID(n *v1alpha1.ValidatorNetwork, ordinal int) string {
 	return secretID(n, ordinal, census.SecretName(n, ordinal))
 }
 
-// splitID reverses secretID. A cluster's name may contain slashes, unlike a Secret's.
+// splitID reverses secretID. A cluster's name can contain slashes, unlike a Secret's.
 func splitID(id string) (cluster, name string) {
 	i := strings.LastIndex(id, "/")
 	return id[:max(i, 0)], id[i+1:]
@@ -51,29 +52,30 @@ func readSecret(ctx context.Context, clients *kube.Clients, id string) (map[stri
 // keepClusterAssignments copies the existing network's member clusters, and the current cluster of each validator, to
 // the restored network. A restore must not move a validator.
 func keepClusterAssignments(restored, existing *v1alpha1.ValidatorNetwork) error {
-	liveOrder := roster.LayoutOf(existing)
-	if liveOrder.IsMultiCluster() != roster.LayoutOf(restored).IsMultiCluster() {
+	liveLayout := roster.LayoutOf(existing)
+	if liveLayout.IsMultiCluster() != roster.LayoutOf(restored).IsMultiCluster() {
 		return fault.New(fault.Refused, "restore network %s: of the backup and the existing network, only one assigns the validators to clusters",
 			restored.Name).
 			WithAdvice("use a backup that was taken after spec.clusters.default was set or removed; age --decrypt reads the field keys.armored of an older one")
 	}
-	if !liveOrder.IsMultiCluster() || existing.Spec.Clusters == nil {
+	if !liveLayout.IsMultiCluster() || existing.Spec.Clusters == nil {
 		return nil
 	}
-	backupOrder := roster.LayoutOf(restored.DeepCopy())
+	backupLayout := roster.LayoutOf(restored.DeepCopy())
 	restored.Spec.Clusters = existing.Spec.Clusters.DeepCopy()
-	for _, ordinal := range backupOrder.NamedNodes() {
-		name, cluster := backupOrder.Name(ordinal), backupOrder.SpecifiedCluster(ordinal)
-		if liveOrdinal, known := liveOrder.Ordinal(name); known {
-			cluster = liveOrder.Cluster(liveOrdinal)
+	for _, ordinal := range backupLayout.NamedNodes() {
+		name, cluster := backupLayout.Name(ordinal), backupLayout.SpecifiedCluster(ordinal)
+		if liveOrdinal, known := liveLayout.Ordinal(name); known {
+			cluster = liveLayout.Cluster(liveOrdinal)
 		}
 		if cluster == roster.LayoutOf(restored).SpecifiedCluster(ordinal) {
 			continue
 		}
+		// Write the cluster into the chain node's entry in the spec, and add an entry if there is none.
 		nodes := &restored.Spec.Workload.Nodes
 		if i := slices.IndexFunc(*nodes, func(e v1alpha1.NodeSpec) bool { return e.Name == name }); i >= 0 {
 			(*nodes)[i].Cluster = cluster
-		} else if i := slices.Index(backupOrder.Followers(), ordinal); i >= 0 {
+		} else if i := slices.Index(backupLayout.Followers(), ordinal); i >= 0 {
 			restored.Spec.Workload.Followers[i].Cluster = cluster
 		} else {
 			*nodes = append(*nodes, v1alpha1.NodeSpec{Name: name, Cluster: cluster})
@@ -83,14 +85,14 @@ func keepClusterAssignments(restored, existing *v1alpha1.ValidatorNetwork) error
 }
 
 // clusterChangeReason returns why a validator's key must not be restored to the cluster in the backup: the validator
-// runs in another cluster now. The result is empty if the key may be restored.
-func clusterChangeReason(backupOrder roster.Layout, ordinal int, live *v1alpha1.ValidatorNetwork) string {
-	if live == nil || !backupOrder.IsMultiCluster() {
+// runs in another cluster now. The result is empty if the validator has not moved.
+func clusterChangeReason(backupLayout roster.Layout, ordinal int, live *v1alpha1.ValidatorNetwork) string {
+	if live == nil || !backupLayout.IsMultiCluster() {
 		return ""
 	}
-	liveOrder := roster.LayoutOf(live)
-	if liveOrdinal, known := liveOrder.Ordinal(backupOrder.Name(ordinal)); known && liveOrder.Cluster(liveOrdinal) != backupOrder.Cluster(ordinal) {
-		return "the validator has moved to cluster " + liveOrder.Cluster(liveOrdinal)
+	liveLayout := roster.LayoutOf(live)
+	if liveOrdinal, known := liveLayout.Ordinal(backupLayout.Name(ordinal)); known && liveLayout.Cluster(liveOrdinal) != backupLayout.Cluster(ordinal) {
+		return "the validator has moved to cluster " + liveLayout.Cluster(liveOrdinal)
 	}
 	return ""
 }

@@ -20,8 +20,8 @@ type Contents struct {
 	Warnings []string
 }
 
-// contentsOf counts the private keys of the validators in status.roster. It parses each entry of the Secrets, because a
-// Secret may hold the keys of several validators, or no private key.
+// contentsOf counts the private keys of the validators in status.roster. It parses each key and does not just count the
+// Secrets, because a Secret can hold the keys of several validators, or no private key.
 func contentsOf(n *v1alpha1.ValidatorNetwork, data secretData) (contents Contents) {
 	order, namesByCause := roster.LayoutOf(n), map[string][]string{}
 	for _, entry := range n.Status.Roster {
@@ -52,9 +52,9 @@ func missingConsensusKey(n *v1alpha1.ValidatorNetwork, order roster.Layout, entr
 	_, hasPublicKey := data[order.ExpandPlaceholders(n.Spec.Keys.PublicEntry, ordinal)]
 	key, err := keys.ParseConsensus(privateKeyFile)
 	switch {
-	case isHandedOver(entry):
+	case isHandedOver(entry): // another ValidatorNetwork runs this validator now
 		return "the key was handed over: back up the network that has it now"
-	case order.PublicKey(ordinal) != nil:
+	case order.PublicKey(ordinal) != nil: // the spec states a public key only if no Secret has the key
 		return "the key is in no Secret: back it up from the node's volume or the remote signer"
 	case entry.RemoteSigner, hasPublicKey && !hasPrivateKey:
 		return "back up the key at the remote signer"

@@ -15,8 +15,8 @@ import (
 // Options of a backup.
 type Options struct {
 	CreatedBy string // the user who takes the backup
-	// Recipients are age public keys. If there are any, the backup includes the validators' Secrets, encrypted
-	// for them.
+	// Recipients are public keys for the encryption tool age (age-encryption.org). If there are any, the backup
+	// includes the validators' Secrets, encrypted for them.
 	Recipients []string
 	Now        func() time.Time
 }

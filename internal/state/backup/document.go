@@ -1,10 +1,9 @@
 // Package backup exports a network's state to a single document and restores it.
 //
-// A document contains keys only if the user specifies recipients, and then only encrypted. A
-// document that is truncated, edited or written by a newer version is rejected before anything
-// changes. Restoring is idempotent, and never recreates a private consensus key that is known to
-// have moved or been replaced. A backup contains neither chain data nor the objects that the
-// manifests create.
+// A document contains keys only if the user specifies public keys to encrypt them for (the recipients). A document that
+// is truncated, edited or written by a newer version is rejected before anything changes. Restoring is idempotent, and
+// never recreates a private consensus key that is known to have moved or been replaced. A backup contains neither chain
+// data nor the objects that the manifests create.
 package backup
 
 import (
@@ -42,7 +41,7 @@ type Document struct {
 	Version string `json:"version"`
 	Source  Source `json:"source"`
 	Network Object `json:"network"`
-	// Lock is absent when the network never had one.
+	// Lock is absent if no run has ever acquired the network's lock.
 	Lock *Lock `json:"lock,omitempty"`
 	// Keys are the validators' encrypted Secrets; absent unless the user specified recipients.
 	Keys *Keys `json:"keys,omitempty"`
@@ -86,16 +85,18 @@ type Lock struct {
 
 // Keys are Secrets encrypted with age (age-encryption.org).
 type Keys struct {
-	// Secrets are the names of the encrypted Secrets; CLUSTER/NAME if the validators run in member clusters.
+	// Secrets are the names of the encrypted Secrets; CLUSTER/NAME if the network spans several Kubernetes clusters.
 	Secrets []string `json:"secrets"`
-	// Recipients are the public keys that they are encrypted for.
+	// Recipients are the public keys that the Secrets are encrypted for.
 	Recipients []string `json:"recipients"`
-	Armored    string   `json:"armored"`
+	// Armored is the encrypted data of all Secrets, in age's ASCII format.
+	Armored string `json:"armored"`
 	// Contents is set by Create, and is not part of the document.
 	Contents Contents `json:"-"`
 }
 
-// HighestToken returns the highest fencing token in the document.
+// HighestToken returns the highest fencing token in the document. The token is a number that rises with each
+// acquisition of the network's lock.
 func (d *Document) HighestToken() (highest int64) {
 	if d.Lock != nil {
 		highest = d.Lock.Token
@@ -151,7 +152,8 @@ func (d Document) Marshal() ([]byte, error) {
 	return encoded, nil
 }
 
-// Parse decodes and verifies a document. source names the document's origin in errors, which are fault.Config.
+// Parse decodes and verifies a document. source is the document's origin, such as a file name, for error messages. All
+// errors have the code fault.Config.
 func Parse(content []byte, source string) (*Document, error) {
 	invalid := func(format string, args ...any) *fault.Error {
 		return fault.New(fault.Config, "read backup %s: %w", source, fmt.Errorf(format, args...))
@@ -192,8 +194,8 @@ func Parse(content []byte, source string) (*Document, error) {
 	return document, nil
 }
 
-// decodeNetwork decodes the document's network in this version's schema, and refuses
-// fields that would be lost.
+// decodeNetwork decodes the document's network in this version's schema, and fails if the network has a field that this
+// version does not know, because a restore would lose it.
 func (d *Document) decodeNetwork() (*v1alpha1.ValidatorNetwork, error) {
 	object := map[string]any{
 		"apiVersion": d.APIVersion, "kind": v1alpha1.NetworkKind.Kind, "metadata": map[string]any{"name": d.Network.Name},

@@ -39,7 +39,7 @@ func readSecrets(ctx context.Context, clients *kube.Clients, n *v1alpha1.Validat
 			all[id] = data
 		case optional && apierrors.IsNotFound(err):
 		case order.MayBeUnreachable(ordinal) && apierrors.ReasonForError(err) == metav1.StatusReasonUnknown:
-		// The validator was replaced, and its cluster is unreachable.
+			// The cluster's API server did not answer. That is tolerated for a validator that has left the network.
 		default:
 			return fmt.Errorf("back up the keys: %w", err)
 		}
@@ -123,18 +123,18 @@ func (k *Keys) decrypt(identity string) (secretData, error) {
 }
 
 // RestorableSecrets holds the decrypted Secrets of a backup, and creates those that the cluster lacks. A nil
-// Restorable has nothing to restore. No method prints a key.
+// *RestorableSecrets has nothing to restore. No method prints a key.
 type RestorableSecrets struct {
 	clients *kube.Clients
 	secrets secretData
-	missing []string
+	missing []string // the IDs (see secretID) of the Secrets that do not exist in the cluster
 	// removedKeys explains, by Secret, which consensus keys were removed from it.
 	removedKeys map[string][]string
 }
 
-// DecryptKeys decrypts the Secrets with the content of an age identity file, removes the consensus keys that have
-// moved or were replaced, and determines which Secrets are missing. It fails if a Secret exists with different
-// content, because that Secret may hold the current signing key.
+// DecryptKeys decrypts the Secrets with the content of an age identity file, removes the consensus keys that have moved
+// to another signer or were replaced, and determines which Secrets are missing. It fails if a Secret exists with
+// different content, because that Secret may hold the current signing key.
 func (d *Document) DecryptKeys(ctx context.Context, clients *kube.Clients, identity string, live LiveState) (*RestorableSecrets, error) {
 	data, err := d.Keys.decrypt(identity)
 	if err != nil {
@@ -144,7 +144,7 @@ func (d *Document) DecryptKeys(ctx context.Context, clients *kube.Clients, ident
 	if err != nil {
 		return nil, err
 	}
-	n.Namespace = d.Source.Namespace // Secret names may contain it
+	n.Namespace = d.Source.Namespace // the pattern of a Secret's name can contain {namespace}
 	restorable := &RestorableSecrets{clients: clients, secrets: data, removedKeys: removeUnsafeKeys(data, n, live)}
 	clusters := memberClusterNames(n, live)
 	maps.DeleteFunc(data, func(id string, _ map[string][]byte) bool { // restore no keys to a cluster that has left the network
@@ -169,7 +169,7 @@ func (r *RestorableSecrets) compareWithCluster(ctx context.Context) error {
 			r.missing = append(r.missing, name)
 		case err != nil:
 			return err
-		case len(r.removedKeys[name]) > 0: // the backup is known to be older than this Secret
+		case len(r.removedKeys[name]) > 0: // the key has moved or was replaced since the backup, so a difference is expected
 		case !maps.EqualFunc(existing, r.secrets[name], bytes.Equal):
 			differing = append(differing, name)
 		}
@@ -177,7 +177,8 @@ func (r *RestorableSecrets) compareWithCluster(ctx context.Context) error {
 	if len(differing) > 0 {
 		return fault.New(fault.Refused, "restore keys: Secrets %s in namespace %s differ from the backup, and keys are never overwritten",
 			strings.Join(differing, ", "), ns).
-			WithAdvice("restore without --identity to keep them; do not delete a Secret to get the backup's version, because its key may have moved or been replaced since")
+			WithAdvice(
+				"restore without --identity to keep them; do not delete a Secret to get the backup's version, because its key may have moved or been replaced since")
 	}
 	return nil
 }
@@ -216,7 +217,7 @@ func (r *RestorableSecrets) Create(ctx context.Context) error {
 			ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: ns}, Data: r.secrets[id],
 		}, metav1.CreateOptions{FieldManager: "rollcall"})
 		if apierrors.IsAlreadyExists(err) {
-			recheck := *r
+			recheck := *r // a copy, because compareWithCluster overwrites the field missing
 			if err := recheck.compareWithCluster(ctx); err != nil {
 				return err
 			}

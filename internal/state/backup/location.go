@@ -20,9 +20,10 @@ import (
 const (
 	// configMapKey is the key of the document in a ConfigMap.
 	configMapKey = "backup.yaml"
-	// backupLabel marks a ConfigMap that the next backup may overwrite.
+	// backupLabel marks a ConfigMap as a backup. Only such a ConfigMap is overwritten by the next backup.
 	backupLabel = "rollcall.dev/backup"
-	// maxConfigMap is the 1 MiB limit of a ConfigMap, less room for its metadata.
+	// maxConfigMap is the size in bytes of the largest document that fits in a ConfigMap: 1 MiB, minus 8 KiB for the
+	// metadata.
 	maxConfigMap = 1<<20 - 8<<10
 )
 

@@ -19,7 +19,7 @@ import (
 // This file merges a backup into the live ValidatorNetwork. The roster is status.roster, the list of validators with
 // their observed state. An ordinal is a validator's index in the network.
 
-// The CRD's limits.
+// The CRD's limits on the length of lists in the ValidatorNetwork.
 const (
 	maxHistory         = 20
 	maxRevisions       = 32
@@ -39,7 +39,7 @@ func (d *Document) RestoredNetwork(existing *v1alpha1.ValidatorNetwork) (*v1alph
 	desiredCount := network.TargetCount(restored, network.CountInputs{})
 	dropPodTransitions(restored.Status.Roster)
 	restored.Status.Followers = nil
-	restored.Status.ProvenRevisions = nil // these revisions refer to the pods at the time of the backup
+	restored.Status.ProvenRevisions = nil // the StatefulSet revisions that were known to work for the pods at the time of the backup
 	if existing == nil {
 		restored.Spec.Validators = desiredCount
 		return restored, nil
@@ -57,7 +57,8 @@ func (d *Document) RestoredNetwork(existing *v1alpha1.ValidatorNetwork) (*v1alph
 		if liveEntry := existing.Status.Roster[i]; liveEntry.Address != "" && entry.Address != "" && liveEntry.Address != entry.Address {
 			return nil, fault.New(fault.Refused, "restore network %s: %s has consensus address %s in the backup, but %s in the cluster",
 				restored.Name, roster.LayoutOf(restored).DisplayName(int(entry.Ordinal)), entry.Address, liveEntry.Address).
-				WithAdvice("the backup is of another deployment, or the key has changed since; use a newer backup, and never restore the keys of a running network into a second namespace")
+				WithAdvice(
+					"the backup is of another deployment, or the key has changed since; use a newer backup, and never restore the keys of a running network into a second namespace")
 		}
 	}
 	if err := keepClusterAssignments(restored, existing); err != nil {
@@ -65,8 +66,8 @@ func (d *Document) RestoredNetwork(existing *v1alpha1.ValidatorNetwork) (*v1alph
 	}
 	restored.ObjectMeta = *existing.ObjectMeta.DeepCopy()
 	restored.Spec.Token = existing.Spec.Token
-	// Keep the existing count fields, which a manifest may own, unless the backup has a different desired
-	// count.
+	// spec.wanted and spec.validators both hold the desired number of validators. Overwrite them only if the backup's
+	// number differs, because a user's manifest might manage these fields.
 	restored.Spec.Wanted, restored.Spec.Validators = desiredCount, desiredCount
 	if network.TargetCount(existing, network.CountInputs{}) == desiredCount {
 		restored.Spec.Wanted, restored.Spec.Validators = existing.Spec.Wanted, existing.Spec.Validators
@@ -127,8 +128,8 @@ func indexOfValidator(roster []v1alpha1.RosterEntry, entry v1alpha1.RosterEntry)
 	})
 }
 
-// mergeRoster merges the status.roster of a backup with the live roster, whose entries are newer. If names is
-// not empty, it determines the ordinals.
+// mergeRoster merges the status.roster of a backup with the live roster, whose entries are newer. names is
+// spec.workload.names. If it is not empty, each validator's ordinal becomes its index in names.
 func mergeRoster(backup, live []v1alpha1.RosterEntry, names []string) []v1alpha1.RosterEntry {
 	merged := slices.Clone(live)
 	for _, entry := range backup {
@@ -137,6 +138,8 @@ func mergeRoster(backup, live []v1alpha1.RosterEntry, names []string) []v1alpha1
 		case i < 0:
 			merged = append(merged, entry)
 		case merged[i].Address == "":
+			// The live entry has no consensus address yet, so use the backup's entry. Keep what the live entry says about
+			// an unfinished restart and about where the key is.
 			entry.Transition, entry.RemoteSigner = cmp.Or(merged[i].Transition, entry.Transition), merged[i].RemoteSigner || entry.RemoteSigner
 			entry.Cluster = cmp.Or(merged[i].Cluster, entry.Cluster)
 			if isHandedOver(merged[i]) {
@@ -162,7 +165,8 @@ func mergeRoster(backup, live []v1alpha1.RosterEntry, names []string) []v1alpha1
 // ValidatorsToUnstake returns the staked validators that exceed the restored network's desired count. The next
 // reconciliation or scale-down unstakes them. order must be that of the restored network.
 func ValidatorsToUnstake(restored *v1alpha1.ValidatorNetwork, order roster.Layout) (names []string) {
-	desired, _ := order.ValidatorsForCount(int(network.TargetCount(restored, network.CountInputs{}))) // if the network lists too few validators, the result has all of them
+	// The error means that the network lists too few validators. The result then has all of them.
+	desired, _ := order.ValidatorsForCount(int(network.TargetCount(restored, network.CountInputs{})))
 	for _, entry := range restored.Status.Roster {
 		staked := chain.Status(entry.State).IsEligible()
 		if staked && !desired.Has(int(entry.Ordinal)) {
@@ -177,7 +181,7 @@ func mergeHistory(backup, existing *v1alpha1.ValidatorNetwork) (all []v1alpha1.O
 	seen := map[string]bool{}
 	last := existing.Status.LastOperation
 	if last != nil {
-		seen[operationID(*last)] = true // it remains in status.lastOperation
+		seen[operationID(*last)] = true // this operation stays in status.lastOperation, so omit it from the history
 	}
 	candidates := slices.Concat(existing.Status.History, backup.Status.History)
 	if op := backup.Status.LastOperation; op != nil {
@@ -214,7 +218,7 @@ func Diff(existing, target *v1alpha1.ValidatorNetwork) (string, error) {
 	return udiff.Unified("cluster", "backup", before, after), nil
 }
 
-// specAndStatus returns the part of a network that a restore may change, as YAML.
+// specAndStatus returns the part of a network that a restore can change, as YAML.
 func specAndStatus(n *v1alpha1.ValidatorNetwork) (string, error) {
 	if n == nil {
 		return "", nil

@@ -25,8 +25,8 @@ type LiveState struct {
 }
 
 // removeUnsafeKeys removes from the backup's Secrets the private consensus keys that must no longer sign in this
-// network. A key that has moved is replaced with its public key. backedUp is the network in the backup. The result
-// describes the removed keys, by Secret.
+// network. If a key has moved to another signer and spec.keys.publicEntry is set, the public key is stored in its
+// place. backedUp is the network in the backup. The result describes the removed keys, by Secret.
 func removeUnsafeKeys(data secretData, backedUp *v1alpha1.ValidatorNetwork, live LiveState) map[string][]string {
 	order, removed := roster.LayoutOf(backedUp), map[string][]string{}
 	knownEntries := backedUp.Status.Roster
@@ -45,7 +45,7 @@ func removeUnsafeKeys(data secretData, backedUp *v1alpha1.ValidatorNetwork, live
 		switch {
 		case isBeingRotated(knownEntries, address) || slices.Contains(live.ReplacedAddresses, address):
 			reason = "the key was rotated or is being rotated; add the validator's current key"
-		case reason == "":
+		case reason == "": // the key is safe to restore
 			continue
 		case backedUp.Spec.Keys.PublicEntry != "":
 			publicJSON := fmt.Appendf(nil, `{"type":"tendermint/PubKeyEd25519","value":%q}`, base64.StdEncoding.EncodeToString(publicKey))
@@ -57,7 +57,7 @@ func removeUnsafeKeys(data secretData, backedUp *v1alpha1.ValidatorNetwork, live
 	return removed
 }
 
-// keyMovedReason returns why another signer may hold the key of a consensus address; empty if status.roster shows no
+// keyMovedReason returns why another signer might hold the key of a consensus address; empty if status.roster shows no
 // reason.
 func keyMovedReason(roster []v1alpha1.RosterEntry, address string) string {
 	for _, entry := range roster {
@@ -66,7 +66,7 @@ func keyMovedReason(roster []v1alpha1.RosterEntry, address string) string {
 		switch {
 		case inHandover && (entry.Address == address || transition.ToKey == address):
 			return "a handover is in progress"
-		case entry.Address != address:
+		case entry.Address != address: // the entry is about another key
 		case isHandedOver(entry):
 			return "the key was handed over to another network"
 		case entry.RemoteSigner:

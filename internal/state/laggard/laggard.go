@@ -1,7 +1,7 @@
 // Package laggard remembers which of a network's Kubernetes clusters did not respond in time. The lock and the
-// ValidatorNetwork are read from a majority of the clusters, and the remaining clusters get a short grace period. With
-// this package, an unreachable cluster costs that grace period only once, and not in every request. What counts as a
-// majority is not affected.
+// ValidatorNetwork are read from a majority of the clusters, and the remaining clusters get a short grace period.
+// Because a late cluster is remembered, only the first request waits that long for it. What counts as a majority is not
+// affected.
 package laggard
 
 import (
@@ -22,10 +22,11 @@ func (s *Set) Has(cluster string) bool {
 	return late
 }
 
-// Gather calls query for all clusters concurrently, like kube.QueryClusters, and returns the results. After each result it
-// calls gracePeriod, which returns nil while more results are needed, and otherwise a timer that limits the wait for
-// the rest. Gather does not wait for that timer if only clusters in slow are pending. It adds the clusters that miss
-// the timer to slow, and removes those that respond quickly.
+// Gather calls query for all clusters concurrently, like kube.QueryClusters, and returns the results. After each result
+// it calls gracePeriod, which returns nil while more results are needed, and otherwise a timer that limits the wait for
+// the remaining clusters. If all remaining clusters are already known to be slow, Gather does not wait for them at all.
+// It also updates the set slow: it adds the clusters that have not responded when the timer fires, and removes those
+// that respond quickly.
 func Gather[T any](
 	ctx context.Context, slow *Set, timeout time.Duration, clusters []string,
 	query func(context.Context, string) T, gracePeriod func([]T) <-chan time.Time,
@@ -49,7 +50,8 @@ func Gather[T any](
 		results = append(results, last.value)
 		pending = slices.DeleteFunc(pending, func(cluster string) bool { return cluster == last.cluster })
 		grace := gracePeriod(results)
-		if grace != nil && !slices.ContainsFunc(pending, func(cluster string) bool { return !slow.Has(cluster) }) {
+		isResponsive := func(cluster string) bool { return !slow.Has(cluster) }
+		if grace != nil && !slices.ContainsFunc(pending, isResponsive) {
 			stop()
 		}
 		return grace

@@ -21,20 +21,22 @@ import (
 
 // This file acquires the lock. A run (the Workflow, Job or Pod that carries out an operation) holds the lock from its
 // acquisition until its release or loss; that period is called a hold. If the network spans several Kubernetes clusters
-// (its member clusters), each has a DeploymentLock object, and a run must win a majority of them.
+// (its member clusters), each has a DeploymentLock object, and a run must win a majority of them: it must write itself
+// into those objects as the holder. Each hold has a fencing token, a number that rises with every acquisition.
 
 // The ways in which a hold of the lock can end. The CRD defines these values.
 const (
-	endReleased = "Released"
-	endExpired  = "Expired"
-	endRunGone  = "RunGone"
-	endForced   = "Forced"
+	endReleased = "Released" // the holder released the lock
+	endExpired  = "Expired"  // the holder did not renew the lock within the TTL
+	endRunGone  = "RunGone"  // the holder's Workflow, Job or Pod has finished or was deleted
+	endForced   = "Forced"   // a user ran force-unlock
 )
 
 // waitLogInterval is how often a waiting run logs the lock's holder.
 const waitLogInterval = 15 * time.Second
 
-// maxQuickRetries is how often Acquire retries a lost race or a transient API error, even if its wait is over.
+// maxQuickRetries is how many times Acquire retries after a lost race or a transient API error, even if its time to
+// wait has run out.
 const maxQuickRetries = 5
 
 // errContended means that another run won the race for a free lock.
@@ -118,7 +120,7 @@ func (l *Lock) interruptedError(lastHolder *Info, err error) error {
 	return fmt.Errorf("acquire lock %s: %w", l.name, err)
 }
 
-// claim is the decision whether this run may take the lock in one cluster.
+// claim is one cluster's lock as it was read, together with the decision whether this run is allowed to take it.
 type claim struct {
 	lockReading
 	canTake        bool   // the lock is free, belongs to this run, or its hold has ended
@@ -127,8 +129,8 @@ type claim struct {
 	takeoverReason string // the reason for the takeover, for the log and the lock's history
 }
 
-// evaluateClaim decides whether this run may take one cluster's lock. It checks last whether the holder's run still
-// exists, because that needs a request. runStates caches the results of those requests by run UID.
+// evaluateClaim decides whether this run is allowed to take one cluster's lock. Whether the holder's run still exists
+// is the last check, because it needs an API request. runStates caches the results of those requests by run UID.
 func (l *Lock) evaluateClaim(ctx context.Context, reading lockReading, runStates map[string]runState) claim {
 	decision := claim{lockReading: reading}
 	switch {
@@ -185,6 +187,8 @@ func (l *Lock) tryAcquire(ctx context.Context) (*Hold, *Info, error) {
 	if hold, err := l.resumeOwnHold(ctx, claims, required); hold != nil || err != nil {
 		return hold, nil, err
 	}
+	// If the list of member clusters has changed, the run must also win a majority of each previous list. That can involve
+	// clusters that are leaving the list; see clusterlist.go.
 	var leavingClaims []claim
 	for _, reading := range required.leavingClusters {
 		leavingClaims = append(leavingClaims, l.evaluateClaim(ctx, reading, runStates))
@@ -196,7 +200,8 @@ func (l *Lock) tryAcquire(ctx context.Context) (*Hold, *Info, error) {
 		info := l.summarize(slices.Concat(readings, required.leavingClusters))
 		return nil, &info, nil
 	case !previousListsFree:
-		return nil, nil, l.unreachableClustersError("clusters leaving the member list", required.leavingClusters, "a majority of the previous list must respond once")
+		return nil, nil, l.unreachableClustersError("clusters leaving the member list", required.leavingClusters,
+			"a majority of the previous list must respond once")
 	}
 	token, err := l.nextToken(ctx, slices.Concat(readings, required.leavingClusters))
 	if err != nil {
@@ -257,8 +262,9 @@ func (l *Lock) nextToken(ctx context.Context, readings []lockReading) (int64, er
 // resumeOwnHold renews and returns the hold that this run already has; nil if it has none. The renewal records the
 // current step, host and pod.
 //
-// It fails if the run might hold a majority together with the clusters that did not respond. A new acquisition would
-// overwrite that hold, and might then fail, leaving the run without the lock.
+// It fails if too few clusters confirm the hold, but the clusters that did not respond could complete a majority. The
+// run might then still hold the lock. A new acquisition would overwrite that hold, and could then fail, leaving the run
+// without the lock.
 func (l *Lock) resumeOwnHold(ctx context.Context, claims []claim, required requirements) (*Hold, error) {
 	if required.isNewList {
 		return nil, nil
@@ -284,8 +290,8 @@ func (l *Lock) resumeOwnHold(ctx context.Context, claims []claim, required requi
 		}
 		switch quorum := l.quorum(); {
 		case confirmed < quorum && unexpired+unreachable >= quorum:
-			return nil, l.unreachableClustersError("member clusters", readings, fmt.Sprintf("%d confirm that this run holds lock %s, %d are required to continue",
-				confirmed, hold.ID(), quorum))
+			return nil, l.unreachableClustersError("member clusters", readings,
+				fmt.Sprintf("%d confirm that this run holds lock %s, %d are required to continue", confirmed, hold.ID(), quorum))
 		case confirmed < quorum:
 			continue
 		}
@@ -314,9 +320,9 @@ func ownTokens(claims []claim) []int64 {
 	return slices.Compact(all)
 }
 
-// acquireInMembers writes this run's hold to the member clusters. It uses their sorted order, so that competing runs
-// conflict in the first cluster, and it stops when it can no longer win enough clusters. After the first success it
-// writes to the remaining clusters concurrently, unless the list of member clusters is new.
+// acquireInMembers writes this run's hold to the member clusters. All runs write to the clusters in the same order, so
+// competing runs already conflict in the first cluster. It stops when it can no longer win enough clusters. After the
+// first success it writes to the remaining clusters concurrently, unless the list of member clusters is new.
 func (l *Lock) acquireInMembers(
 	ctx context.Context, hold *Hold, claims []claim, required requirements,
 ) (attempted []*memberCluster, taken []claim, writeErrs []error) {
@@ -347,7 +353,8 @@ func (l *Lock) acquireInMembers(
 			}
 			taken = append(taken, c)
 			if c.previousEnding != "" && !c.isLeftover {
-				l.log.Info("took over the lock", "id", hold.ID(), "cluster", c.cluster.name, "from", describeHolder(*c.lock.Spec.Holder), "because", c.takeoverReason)
+				l.log.Info("took over the lock", "id", hold.ID(), "cluster", c.cluster.name,
+					"from", describeHolder(*c.lock.Spec.Holder), "because", c.takeoverReason)
 			}
 		}
 	}
@@ -374,7 +381,8 @@ func (l *Lock) acquireWithToken(ctx context.Context, claims, leavingClaims []cla
 		if !required.isNewList {
 			return hold, nil
 		}
-		// The new member list is now in effect. The first renewal records that.
+		// All required clusters are won, so the new member list can take effect. A renewal writes that list to the lock
+		// objects.
 		switch err := hold.renew(ctx); {
 		case err == nil:
 			return hold, nil
@@ -397,11 +405,12 @@ func (l *Lock) acquireWithToken(ctx context.Context, claims, leavingClaims []cla
 	return nil, errContended
 }
 
-// acquireChange returns the change that records this run as the holder. If the object has changed since c was
-// read, the race is lost, unless the change is this run's own write whose response was lost.
+// acquireChange returns the change that records this run as the holder. If the object was modified after c was read,
+// another run has won the race. The exception is an object that already shows this hold: an earlier write of this run
+// has succeeded, but its response did not arrive.
 //
-// An acquisition that introduces a new member list keeps the previous list in the object. That list stays in
-// effect until all required clusters are won.
+// An acquisition that introduces a new member list keeps the previous list in the object. The new list takes effect
+// only after all required clusters are won. Until then, spec.foundingGeneration holds its generation.
 func (l *Lock) acquireChange(c claim, required requirements, token int64) lockChange {
 	return func(current *v1alpha1.DeploymentLock) (*v1alpha1.DeploymentLock, error) {
 		switch {

@@ -13,12 +13,14 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// Each step of a run is a separate process, and only the first step acquires the lock. This file lets the later steps
-// find that hold: the run's ownership of the lock, identified by its fencing token.
+// A run is the Workflow, Job or Pod that carries out an operation. Each step of a run is a separate process, and only
+// the first step acquires the lock. This file lets the later steps find that hold: the run's ownership of the lock,
+// identified by its fencing token.
 
 // Attach finds the hold that an earlier step of the same run acquired. It only reads: the first renewal by KeepRenewed
-// or Check records this step as the holder. The error is fault.LockLost with the new holder or the way the hold ended,
-// or fault.Transient or fault.Config if the lock's state cannot be determined.
+// or Check records this step as the holder. If the run no longer holds the lock, the error is fault.LockLost, and names
+// the new holder or says how the hold ended. If the lock's state cannot be determined, the error is fault.Transient or
+// fault.Config.
 func (l *Lock) Attach(ctx context.Context) (*Hold, error) {
 	if l.holder.Run.UID == "" {
 		return nil, fault.New(fault.Config, "attach to lock %s: this run has no UID", l.name)
@@ -50,6 +52,7 @@ func (l *Lock) findOwnHold(readings []lockReading) (*Hold, error) {
 	}
 	candidateTokens := ownTokens(claims)
 	if len(candidateTokens) == 0 {
+		// No cluster shows this run as the holder. Use the token of its last hold, so that the error can say how that ended.
 		candidateTokens = []int64{l.lastToken(readings)}
 	}
 	hold := l.newHold(candidateTokens[0])
@@ -95,21 +98,22 @@ func (h *Hold) lockLostError(current *v1alpha1.DeploymentLock) error {
 	if h.token == 0 {
 		subject = "lock " + h.lock.name
 	}
-	ownEntry := h.historyEntry(current)
+	ownHistoryEntry := h.historyEntry(current)
 	switch {
 	case current == nil:
 		return fault.New(fault.LockLost, "%s: the DeploymentLock was deleted while this run held it, possibly with its namespace", subject).
 			WithAdvice("%s", retryAdvice)
-	case current.Spec.Holder == nil && ownEntry == nil:
+	case current.Spec.Holder == nil && ownHistoryEntry == nil:
 		return fault.New(fault.LockLost, "%s: this run does not hold the lock; it is free, last ID %s", subject, ID(h.lock.name, current.Spec.Token)).
 			WithAdvice("run acquire-lock first in the same run")
 	case current.Spec.Holder == nil:
-		return fault.New(fault.LockLost, "%s %s", subject, describeEnding(*ownEntry)).WithAdvice("%s", retryAdvice)
-	case ownEntry == nil:
+		return fault.New(fault.LockLost, "%s %s", subject, describeEnding(*ownHistoryEntry)).WithAdvice("%s", retryAdvice)
+	case ownHistoryEntry == nil:
 		return fault.New(fault.LockLost, "%s is held by %s for %s, ID %s", subject, describeHolder(*current.Spec.Holder),
 			cmp.Or(current.Spec.Holder.Operation, "an unknown operation"), ID(h.lock.name, current.Spec.Token)).WithAdvice("%s", retryAdvice)
 	default:
-		return fault.New(fault.LockLost, "%s %s; it is now held by %s for %s, ID %s", subject, describeEnding(*ownEntry), describeHolder(*current.Spec.Holder),
+		return fault.New(fault.LockLost, "%s %s; it is now held by %s for %s, ID %s", subject, describeEnding(*ownHistoryEntry),
+			describeHolder(*current.Spec.Holder),
 			cmp.Or(current.Spec.Holder.Operation, "an unknown operation"), ID(h.lock.name, current.Spec.Token)).WithAdvice("%s", retryAdvice)
 	}
 }

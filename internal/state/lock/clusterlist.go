@@ -22,7 +22,7 @@ type requirements struct {
 	isNewList bool
 	// previousLists are the previous member lists. The acquisition must win a majority of each.
 	previousLists [][]string
-	// leavingClusters are the responses of the clusters that are only in the previous lists.
+	// leavingClusters has the lock as it was read in each cluster that is in a previous list, but not in the new list.
 	leavingClusters []lockReading
 }
 
@@ -42,14 +42,16 @@ func (l *Lock) requirementsFor(ctx context.Context, readings []lockReading) (req
 		spec := reading.lock.Spec
 		switch {
 		case len(l.memberNames) == 0 && len(spec.Members) > 0:
-			return required, fault.New(fault.Config, "acquire lock %s: the lock spans the member clusters %s (generation %d), but this run is configured for a single cluster",
+			return required, fault.New(fault.Config,
+				"acquire lock %s: the lock spans the member clusters %s (generation %d), but this run is configured for a single cluster",
 				l.name, strings.Join(spec.Members, ", "), spec.Generation).WithAdvice("set spec.clusters to the same member list")
 		case spec.Generation > l.generation:
 			return required, fault.New(fault.Config, "acquire lock %s: this run's member list (%s) is generation %d, but cluster %s has generation %d (%s)",
 				l.name, strings.Join(l.memberNames, ", "), l.generation, reading.cluster.name, spec.Generation, strings.Join(spec.Members, ", ")).
 				WithAdvice("update spec.clusters to the newer member list")
 		case spec.FoundingGeneration > l.generation:
-			return required, fault.New(fault.Config, "acquire lock %s: generation %d of the member list is being introduced in cluster %s, but this run's list (%s) is generation %d",
+			return required, fault.New(fault.Config,
+				"acquire lock %s: generation %d of the member list is being introduced in cluster %s, but this run's list (%s) is generation %d",
 				l.name, spec.FoundingGeneration, reading.cluster.name, cmp.Or(strings.Join(l.memberNames, ", "), "single cluster"), l.generation).
 				WithAdvice("update spec.clusters to the newer member list")
 		case spec.Generation == l.generation && !slices.Equal(spec.Members, l.memberNames):
@@ -79,7 +81,8 @@ func (l *Lock) requireNewList(ctx context.Context, readings []lockReading, requi
 	required.isNewList, required.minClusters = true, len(l.members)
 	for _, reading := range readings {
 		if reading.err != nil {
-			return fault.New(fault.CodeOf(reading.err), "acquire lock %s: the member list %s (generation %d) is new, so all of its clusters must respond once: %w",
+			return fault.New(fault.CodeOf(reading.err),
+				"acquire lock %s: the member list %s (generation %d) is new, so all of its clusters must respond once: %w",
 				l.name, strings.Join(l.memberNames, ", "), l.generation, reading.err)
 		}
 	}
@@ -101,7 +104,8 @@ func (l *Lock) requireNewList(ctx context.Context, readings []lockReading, requi
 	return nil
 }
 
-// coversPreviousLists reports whether the claims can take a majority of every previous member list.
+// coversPreviousLists reports whether this run can take the lock in a majority of the clusters of every previous member
+// list. Each claim says whether it can take the lock in one cluster.
 func (required requirements) coversPreviousLists(claims []claim) bool {
 	for _, list := range required.previousLists {
 		takeable := 0

@@ -7,12 +7,14 @@
 //
 //   - Every acquisition gets a higher token than all earlier ones. This fencing token accompanies
 //     every change to a cluster or to the chain, so that a stale run is rejected. The API server
-//     checks the token with CEL rules. A transaction has it in its memo, and follows a call of Check.
-//   - Two runs never hold the same token, or a majority of the member clusters at the same time.
+//     checks the token with CEL rules. A chain cannot check it, so a run calls Hold.Check before it
+//     sends a transaction, and records the token in the transaction's memo.
+//   - Two runs never get the same token, and never both hold a majority of the member clusters.
 //     Every write is a compare-and-swap on resourceVersion.
-//   - A holder that renews keeps the lock. Another run takes over only if the holder's Workflow,
-//     Job or Pod (by UID) is deleted or finished, if it has itself observed no renewal for a full
-//     TTL on its monotonic clock, or after force-unlock. Wall clock times are informational.
+//   - A holder that renews keeps the lock. Another run takes over in only three cases: the
+//     holder's Workflow, Job or Pod (by UID) is deleted or finished; the waiting run has seen no
+//     renewal for a full TTL on its own monotonic clock; or a user has run force-unlock. Wall clock
+//     times are informational.
 //   - A run detects that it has lost the lock: Check fails, and the context of KeepRenewed is cancelled
 //     with the cause. This happens within one renewal period after the loss becomes visible, or
 //     after two thirds of the TTL without a renewal.
@@ -34,10 +36,9 @@
 //
 // # Multiple clusters
 //
-// A run holds a lock across n clusters if it holds floor(n/2)+1 of the objects with one token.
-// The member list has a generation. The first run with a new list must reach all clusters of that
-// list and hold a majority of the previous list. Until then the previous list stays in effect;
-// afterwards it is refused. The next renewal updates a cluster that was unreachable. A run that
-// may still hold the lock, but cannot reach enough clusters to verify that, does not acquire it
-// again.
+// A run holds a lock across n clusters if it holds floor(n/2)+1 of the objects with one token. The member list has a
+// generation. The first run with a new list must reach all clusters of that list and hold a majority of the previous
+// list. Until then the previous list stays in effect; afterwards, runs that use the previous list are refused. If a
+// cluster was unreachable during an acquisition, the next renewal writes the hold there. A run that might still hold
+// the lock, but cannot reach enough clusters to verify that, does not acquire it again.
 package lock

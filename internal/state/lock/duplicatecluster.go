@@ -17,7 +17,8 @@ import (
 // with the same UID.
 func (m *memberCluster) decodeUnique(object *unstructured.Unstructured) (*v1alpha1.DeploymentLock, error) {
 	l := m.lock
-	// A cluster that is leaving the list is not compared, because it may be in the list again under a new name.
+	// Skip the check for a name that was removed from the list of the lock's clusters. The cluster might only have been
+	// renamed, and then its old and its new name rightly lead to the same object.
 	if object.GetUID() == "" || !slices.Contains(l.memberNames, m.name) {
 		return decode(object)
 	}

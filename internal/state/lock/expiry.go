@@ -2,15 +2,17 @@ package lock
 
 import (
 	"context"
-	"github.com/rollcall-dev/rollcall/internal/fault"
 	"time"
+
+	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
 // This file detects a lock holder that has stopped renewing the lock although its Workflow, Job or Pod still exists,
 // for example because its Kubernetes node was lost.
 
 // IsRenewalOverdue reports whether the holder seems to have missed a renewal, which is due after a third of the TTL.
-// The result is only an indication, because it compares the clocks of two hosts. Call AwaitExpiry to be sure.
+// The limit is two fifths of the TTL, to allow for a short delay. The result is only an indication, because it compares
+// the clocks of two hosts. Call AwaitExpiry to be sure.
 func (s HolderState) IsRenewalOverdue(now time.Time) bool {
 	renewedAt := s.Info.RenewedAt
 	return s.IsBusy() && (renewedAt == nil || now.Sub(renewedAt.Time).Abs() > s.Info.TTL*2/5)
@@ -28,8 +30,8 @@ func (l *Lock) AwaitExpiry(ctx context.Context) (expired bool, err error) {
 	lastResponseAt := l.clock.Now()
 	for latest := initial; ; latest, err = l.InspectHolder(ctx) {
 		switch info := latest.Info; {
-		// Tolerate transient errors. If this call failed, the next call would have to wait for a full TTL again. No
-		// renewal is missed, because the next response shows it.
+		// Tolerate transient errors for up to one TTL. If AwaitExpiry gave up, its next call would have to wait for a
+		// full TTL again. A renewal during the errors is not missed, because the next successful read shows it.
 		case fault.HasCode(err, fault.Transient) && l.clock.Since(lastResponseAt) < initial.Info.TTL:
 		case err != nil:
 			return false, err

@@ -15,8 +15,8 @@ import (
 )
 
 // ForceUnlock takes the lock away from the run that holds it under the given ID, such as "demo-7". It raises the
-// fencing token, so that the holder's writes are rejected even before another run acquires the lock. It records the
-// user and the reason in the lock's history and in an Event.
+// fencing token (the number that accompanies each write of a holder), so that the holder's writes are rejected even
+// before another run acquires the lock. It records the user and the reason in the lock's history and in an Event.
 //
 // Repeating a force-unlock succeeds. The error is fault.Config for a missing reason or an ID other than the current
 // holder's, and fault.Transient if no majority of the clusters is reachable.
@@ -38,7 +38,7 @@ func (l *Lock) ForceUnlock(ctx context.Context, id, reason string) error {
 	info := l.summarize(readings)
 	alreadyForced := len(info.Previous) > 0 && info.Previous[0].Token == token && info.Previous[0].Ending == endForced
 	switch {
-	case info.IsHeld && info.Token == token:
+	case info.IsHeld && info.Token == token: // the ID is the current holder's, so continue
 	case !info.IsHeld && alreadyForced:
 		return nil
 	default:
@@ -58,8 +58,9 @@ func (l *Lock) ForceUnlock(ctx context.Context, id, reason string) error {
 	return nil
 }
 
-// raiseToken raises the token in every cluster. It creates the object where it is missing, because the holder may
-// still be acquiring the lock and would otherwise create it there.
+// raiseToken frees the lock in every cluster, and raises its token from token to nextToken. It creates the lock object
+// in a cluster that has none, because the holder might still be acquiring the lock, and would otherwise create the
+// object there with the old token.
 func (l *Lock) raiseToken(ctx context.Context, token, nextToken int64, userAndReason string) error {
 	errs := queryClusters(ctx, l.members, func(ctx context.Context, cluster *memberCluster) error {
 		o, err := cluster.get(ctx)

@@ -24,8 +24,9 @@ type Hold struct {
 	token      int64
 	knownSince time.Time // when this process learned that the run holds the lock
 
-	// renewing admits one round of renewals at a time. It is a channel because it is held across
-	// requests, and virtual time (testing/synctest) stops while a goroutine waits for a mutex.
+	// renewing is a semaphore that allows one renewal or release at a time. It is not a mutex, because it stays locked
+	// during API requests, and the fake clock of tests (testing/synctest) does not advance while a goroutine waits for
+	// a mutex.
 	renewing chan struct{}
 	clusters map[*memberCluster]*clusterState
 
@@ -71,7 +72,7 @@ func (h *Hold) ID() string { return ID(h.lock.name, h.token) }
 // holdCheck is one cluster's response to whether this run holds the lock.
 type holdCheck struct {
 	heldByThisRun bool
-	lock          *v1alpha1.DeploymentLock // the current object, unless this run holds it; nil if it was deleted
+	lock          *v1alpha1.DeploymentLock // the cluster's lock object, used only if heldByThisRun is false; nil if it was deleted
 	err           error                    // why the cluster did not respond
 }
 
@@ -126,7 +127,8 @@ func (h *Hold) stopIfDecided(checks []holdCheck) <-chan time.Time {
 	return nil
 }
 
-// rememberLoss stores the first fault.LockLost error, and returns it in place of later losses.
+// rememberLoss stores the first fault.LockLost error, and returns that error in place of any later fault.LockLost
+// error. Other errors are returned unchanged.
 func (h *Hold) rememberLoss(err error) error {
 	if !fault.HasCode(err, fault.LockLost) {
 		return err
@@ -146,8 +148,9 @@ func (h *Hold) endState() (err error, released bool) {
 	return h.lossErr, h.released
 }
 
-// lastRenewalTime returns the start of the hold's TTL: the latest time by which a successful renewal had been sent to
-// a majority of the clusters. No other run can have started to count the TTL earlier. It is zero if unknown.
+// lastRenewalTime returns the start of the hold's TTL: the latest time T such that a majority of the clusters have
+// accepted a renewal that was sent at T or later. No other run can have started to count the TTL before T. The result
+// is zero if the time is unknown.
 func (h *Hold) lastRenewalTime() time.Time {
 	var sentTimes []time.Time
 	for _, state := range h.clusters {
@@ -214,7 +217,8 @@ func (h *Hold) ExplainError(ctx context.Context, err error) error {
 // unverifiedHoldError returns the error for a hold that could not be verified in time, although no new holder is
 // known.
 func (h *Hold) unverifiedHoldError(err error) error {
-	return fault.New(fault.LockLost, "lock %s could not be verified or renewed for %s, so another run may hold it", h.ID(), formatDuration(h.lock.trustPeriod())).
+	return fault.New(fault.LockLost, "lock %s could not be verified or renewed for %s, so another run may hold it",
+		h.ID(), formatDuration(h.lock.trustPeriod())).
 		Wrap(err).
 		WithAdvice("%s; completed work is not repeated", remedy.RunCommandAgain)
 }
@@ -248,15 +252,17 @@ func (h *Hold) renew(ctx context.Context) error {
 	if err, _ := h.endState(); err != nil {
 		return err
 	}
-	mayJoin := !h.lastRenewalTime().IsZero()
+	// The hold is extended to further clusters only after this process has written it to a majority.
+	takeIfFree := !h.lastRenewalTime().IsZero()
 	return h.rememberLoss(h.requireMajority(queryClusters(ctx, h.lock.members, func(ctx context.Context, cluster *memberCluster) holdCheck {
-		return h.renewInCluster(ctx, cluster, mayJoin)
+		return h.renewInCluster(ctx, cluster, takeIfFree)
 	}, h.stopIfDecided)))
 }
 
-// renewInCluster renews the lock in one cluster. If mayJoin is true, it also takes the lock in a cluster that does not
-// record this hold, because the cluster was unreachable or its object was deleted.
-func (h *Hold) renewInCluster(ctx context.Context, cluster *memberCluster, mayJoin bool) holdCheck {
+// renewInCluster renews the lock in one cluster. If takeIfFree is true, it also takes a free lock in a cluster that
+// does not record this hold. That happens if the cluster was unreachable during the acquisition, or if its lock object
+// was deleted.
+func (h *Hold) renewInCluster(ctx context.Context, cluster *memberCluster, takeIfFree bool) holdCheck {
 	state := h.clusters[cluster]
 	select {
 	case state.writing <- struct{}{}:
@@ -269,7 +275,7 @@ func (h *Hold) renewInCluster(ctx context.Context, cluster *memberCluster, mayJo
 		return holdCheck{err: err}
 	}
 	result, sentAt, err := cluster.compareAndSwap(ctx, current, func(latest *v1alpha1.DeploymentLock) (*v1alpha1.DeploymentLock, error) {
-		return h.renewedObject(latest, mayJoin && len(h.lock.members) > 1)
+		return h.renewedObject(latest, takeIfFree && len(h.lock.members) > 1)
 	})
 	state.mu.Lock()
 	defer state.mu.Unlock()
@@ -287,7 +293,7 @@ func (h *Hold) renewInCluster(ctx context.Context, cluster *memberCluster, mayJo
 }
 
 // renewedObject returns the object to write for a renewal, or errNotOurs.
-func (h *Hold) renewedObject(current *v1alpha1.DeploymentLock, mayJoin bool) (*v1alpha1.DeploymentLock, error) {
+func (h *Hold) renewedObject(current *v1alpha1.DeploymentLock, takeIfFree bool) (*v1alpha1.DeploymentLock, error) {
 	l := h.lock
 	if _, released := h.endState(); released {
 		return nil, errNotOurs
@@ -298,15 +304,17 @@ func (h *Hold) renewedObject(current *v1alpha1.DeploymentLock, mayJoin bool) (*v
 		holder, renewedAt := l.holder, metav1.NewMicroTime(l.wallClock())
 		updated.Spec.Holder, updated.Spec.RenewedAt, updated.Spec.TTLSeconds = &holder, &renewedAt, int32(l.ttl/time.Second)
 		updated.Spec.Renewals++
-		if updated.Spec.FoundingGeneration == l.generation { // the new list of clusters is in effect; see Lock.acquireWithToken
+		// If this run has acquired the lock with a new list of member clusters, its first renewal puts that list into
+		// effect; see Lock.acquireWithToken.
+		if updated.Spec.FoundingGeneration == l.generation {
 			updated.Spec.Generation, updated.Spec.Members, updated.Spec.FoundingGeneration = l.generation, l.memberNames, 0
 		}
 		return updated, nil
-	case mayJoin && current == nil:
+	case takeIfFree && current == nil:
 		updated := new(v1alpha1.DeploymentLock)
 		l.setNewHold(updated, h.token)
 		return updated, nil
-	case mayJoin && h.canJoin(current):
+	case takeIfFree && h.canJoin(current):
 		updated := current.DeepCopy()
 		l.setNewHold(updated, h.token)
 		return updated, nil
@@ -314,7 +322,8 @@ func (h *Hold) renewedObject(current *v1alpha1.DeploymentLock, mayJoin bool) (*v
 	return nil, errNotOurs
 }
 
-// canJoin reports whether a cluster's lock is free, and has an older token and no newer member list than this hold.
+// canJoin reports whether this hold can be extended to a cluster that does not record it. The cluster's lock must be
+// free, its token must be lower than the hold's, and its list of member clusters must not be newer than this run's.
 func (h *Hold) canJoin(current *v1alpha1.DeploymentLock) bool {
 	generation := max(current.Spec.Generation, current.Spec.FoundingGeneration)
 	return current.Spec.Holder == nil && current.Spec.Token < h.token && generation <= h.lock.generation
@@ -470,6 +479,7 @@ func (h *Hold) releaseInCluster(ctx context.Context, cluster *memberCluster) hol
 	case err == nil:
 		return holdCheck{heldByThisRun: true}
 	case errors.Is(err, errNotOurs):
+		// An earlier attempt might already have released the lock here. The lock's history then shows that.
 		ownEntry := h.historyEntry(o)
 		return holdCheck{heldByThisRun: ownEntry != nil && ownEntry.Ending == endReleased, lock: o}
 	default:

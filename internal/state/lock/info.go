@@ -19,29 +19,29 @@ import (
 type Info struct {
 	Name      string          `json:"name"`
 	Namespace string          `json:"namespace"`
-	ID        string          `json:"id"` // of the current hold, or of the last hold if the lock is free
-	Token     int64           `json:"token"`
+	ID        string          `json:"id"`    // of the current hold, or of the last hold if the lock is free
+	Token     int64           `json:"token"` // the fencing token, which rises with each acquisition
 	IsHeld    bool            `json:"held"`
 	Holder    v1alpha1.Holder `json:"holder"` // zero when free
 	TTL       time.Duration   `json:"ttl"`
-	// AcquiredAt and RenewedAt are by the holder's clock; nil when unknown.
+	// AcquiredAt and RenewedAt come from the holder's clock; nil when unknown.
 	AcquiredAt *metav1.MicroTime `json:"acquiredAt,omitempty"`
 	RenewedAt  *metav1.MicroTime `json:"renewedAt,omitempty"`
 	// UnrenewedFor is how long this process has observed no renewal.
 	UnrenewedFor time.Duration             `json:"silent"`
 	Previous     []v1alpha1.PreviousHolder `json:"previous,omitempty"`
-	// Clusters has one entry per member, sorted by name.
+	// Clusters has one entry per member cluster, sorted by name.
 	Clusters []ClusterInfo `json:"clusters"`
 
-	expiresIn time.Duration
+	expiresIn time.Duration // the time until another run can take over, unless the holder renews the lock
 }
 
 // ClusterInfo is one member cluster's part of an Info.
 type ClusterInfo struct {
 	Name         string        `json:"name,omitempty"`
 	Token        int64         `json:"token"`
-	Holder       string        `json:"holder,omitempty"` // in one line; empty when free
-	ResponseTime time.Duration `json:"took"`             // the response time
+	Holder       string        `json:"holder,omitempty"` // a one-line description of the holder; empty if the lock is free
+	ResponseTime time.Duration `json:"took"`             // how long the read took
 	Error        string        `json:"error,omitempty"`  // why the cluster did not respond
 }
 
@@ -65,7 +65,7 @@ type HolderState struct {
 	IsRunAlive bool
 }
 
-// IsBusy reports whether the lock is held by a run that may still be in progress.
+// IsBusy reports whether the lock is held by a run that might still be in progress.
 func (s HolderState) IsBusy() bool { return s.Info.IsHeld && s.RunEndReason == "" }
 
 // Summary describes the lock and its holder in one line.
@@ -89,8 +89,8 @@ func (l *Lock) InspectHolder(ctx context.Context) (HolderState, error) {
 	return state, nil
 }
 
-// summarize summarizes the clusters' responses. It reports the hold that most clusters record, and breaks a tie by
-// the highest token.
+// summarize combines the clusters' responses into one Info. It reports the hold that most clusters record, and breaks a
+// tie by the highest token.
 func (l *Lock) summarize(readings []lockReading) Info {
 	summary := Info{Name: l.name, Namespace: l.members[0].clients.Namespace, TTL: l.ttl}
 	votes := map[string]int{}
@@ -126,7 +126,7 @@ func (l *Lock) summarize(readings []lockReading) Info {
 }
 
 // supersedes reports whether lock object a is newer than b: a has a higher token, or the same token while b still shows
-// a holder.
+// a holder, in which case b might have missed the release.
 func supersedes(a, b *v1alpha1.DeploymentLock) bool {
 	return a.Spec.Token > b.Spec.Token || a.Spec.Token == b.Spec.Token && b.Spec.Holder != nil
 }

@@ -14,8 +14,8 @@ import (
 // ending is how the hold ended, if a cluster has recorded that.
 //
 // A hold has ended if a majority of the clusters have released it or have a newer token. Tokens never decrease, so the
-// hold cannot regain a majority. It has also ended if one cluster records that the holder released it, unless a
-// majority still shows the hold.
+// hold cannot regain a majority. The hold has also ended if even one cluster records that the holder released the lock,
+// unless a majority still shows the hold.
 func (l *Lock) isLeftoverHold(reading lockReading, allReadings []lockReading) (ending string, isLeftover bool) {
 	hasCurrentList := func(reading lockReading) bool {
 		if reading.err != nil || reading.lock == nil {
@@ -26,7 +26,7 @@ func (l *Lock) isLeftoverHold(reading lockReading, allReadings []lockReading) (e
 	if !hasCurrentList(reading) || reading.lock.Spec.Holder == nil {
 		return "", false
 	}
-	runUID, token, clustersPastHold := reading.lock.Spec.Holder.Run.UID, reading.lock.Spec.Token, 0
+	runUID, token, clustersWhereEnded := reading.lock.Spec.Holder.Run.UID, reading.lock.Spec.Token, 0
 	clustersWithHold, released := 0, false
 	for _, other := range allReadings {
 		if !hasCurrentList(other) || other.lock.Spec.Token < token {
@@ -36,21 +36,22 @@ func (l *Lock) isLeftoverHold(reading lockReading, allReadings []lockReading) (e
 			clustersWithHold++
 			continue
 		}
-		clustersPastHold++
+		clustersWhereEnded++
 		for _, previous := range other.lock.Status.Previous {
 			if previous.Token == token && previous.Run.UID == runUID {
 				ending, released = previous.Ending, released || precedesRelease(reading.lock, previous)
 			}
 		}
 	}
-	return ending, clustersPastHold >= l.quorum() || released && clustersWithHold < l.quorum()
+	return ending, clustersWhereEnded >= l.quorum() || released && clustersWithHold < l.quorum()
 }
 
 // precedesRelease reports whether a cluster's lock object was last renewed before its holder released the lock.
 //
-// If a release reached only a minority of the clusters, a retry of the same run may have continued the hold. That retry
-// has then renewed a majority of the objects after the release. For those objects the result is false, so no other run
-// takes the lock away from the retry.
+// previous is the history entry of that release. The two times are compared only if the same host and pod wrote both.
+// The order matters in this case: a release reaches only a minority of the clusters, and the same run is then retried
+// and continues the hold. The retry renews a majority of the objects after the release. For those objects the result is
+// false, so no other run takes the lock away from the retry.
 func precedesRelease(stale *v1alpha1.DeploymentLock, previous v1alpha1.PreviousHolder) bool {
 	holder := stale.Spec.Holder
 	sameClock := holder.Host == previous.Host && holder.Pod == previous.Pod

@@ -27,7 +27,8 @@ import (
 // maxPreviousHolders is the CRD's limit on the number of previous holders.
 const maxPreviousHolders = 20
 
-// maxEndedByLength bounds the text that records who ended a previous holder's ownership, in characters.
+// maxEndedByLength is the maximum number of characters in PreviousHolder.By, which records who took the lock away from
+// a holder, and why.
 const maxEndedByLength = 1400
 
 // memberCluster reads and writes the DeploymentLock in one of the Kubernetes clusters that the lock spans.
@@ -54,7 +55,7 @@ type lockReading struct {
 	cluster      *memberCluster
 	lock         *v1alpha1.DeploymentLock // nil when the object doesn't exist
 	err          error                    // why the cluster did not respond
-	responseTime time.Duration            // the response time
+	responseTime time.Duration            // how long the read took
 	unchangedFor time.Duration            // how long this process has observed the same resourceVersion
 
 	isLeftover bool   // the other clusters show that the holder in this object has lost or released the lock
@@ -85,8 +86,8 @@ func (m *memberCluster) read(ctx context.Context) lockReading {
 	return reading
 }
 
-// observe returns how long this process has known the object's resourceVersion. now must be the time of the
-// response, not of the request, so that the duration never starts before the write.
+// observe returns how long this process has known the object's resourceVersion. now must be the time of the response,
+// not of the request, so that the duration cannot include time before that version was written.
 func (m *memberCluster) observe(object *v1alpha1.DeploymentLock, now time.Time) time.Duration {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -138,9 +139,12 @@ var errConflict = errors.New("the lock was modified concurrently")
 type lockChange func(current *v1alpha1.DeploymentLock) (*v1alpha1.DeploymentLock, error)
 
 // compareAndSwap applies a change with optimistic concurrency. The first attempt uses current without a read. Each
-// retry reads the object again, because a conflict may come from this process's own write whose response was lost. The
-// results are the resulting object, and the earliest time at which the successful write may have been sent.
-func (m *memberCluster) compareAndSwap(ctx context.Context, current *v1alpha1.DeploymentLock, applyChange lockChange) (*v1alpha1.DeploymentLock, time.Time, error) {
+// retry reads the object again, because a conflict may come from this process's own write whose response was lost. It
+// returns the object as it is stored afterwards, and the earliest time at which the successful write could have been
+// sent.
+func (m *memberCluster) compareAndSwap(
+	ctx context.Context, current *v1alpha1.DeploymentLock, applyChange lockChange,
+) (*v1alpha1.DeploymentLock, time.Time, error) {
 	var sentAt time.Time
 	var firstUnconfirmedAt time.Time // when the first write with an unknown outcome was sent
 	var lastErr error                // the last API error, which is reported if ctx ends between two attempts
@@ -158,7 +162,7 @@ func (m *memberCluster) compareAndSwap(ctx context.Context, current *v1alpha1.De
 		isFirstAttempt = false
 		desired, err := applyChange(current)
 		if err != nil || desired == nil {
-			if !firstUnconfirmedAt.IsZero() {
+			if !firstUnconfirmedAt.IsZero() { // an earlier write whose response was lost might have made the change
 				sentAt = firstUnconfirmedAt
 			}
 			return current, err
@@ -215,7 +219,8 @@ func (m *memberCluster) explainAPIError(err error, verb string) error {
 		return fault.New(fault.Config, "%s lock %s%s: the DeploymentLock CRD is not installed", verb, l.name, m.clusterSuffix()).Wrap(err).
 			WithAdvice("install the CRDs: %s", remedy.Kubectl("apply --server-side -k manifests/crds"))
 	case apierrors.IsNotFound(err) && verb == "create":
-		return fault.New(fault.Config, "create lock %s%s: %w", l.name, m.clusterSuffix(), err).WithAdvice("create namespace %s or set %s", ns, remedy.NamespaceSetting)
+		return fault.New(fault.Config, "create lock %s%s: %w", l.name, m.clusterSuffix(), err).
+			WithAdvice("create namespace %s or set %s", ns, remedy.NamespaceSetting)
 	}
 	err = kube.WrapAPIError(err, verb, "deploymentlocks."+v1alpha1.GroupVersion.Group, ns, l.name)
 	if m.name != "" {
@@ -248,7 +253,7 @@ func encode(object *v1alpha1.DeploymentLock, m *memberCluster) (*unstructured.Un
 	return &unstructured.Unstructured{Object: content}, nil
 }
 
-// copyOrNew returns a copy of the lock to modify, or a new object if now is nil.
+// copyOrNew returns a copy of the lock to modify, or a new object if current is nil.
 func copyOrNew(current *v1alpha1.DeploymentLock) *v1alpha1.DeploymentLock {
 	if current == nil {
 		return new(v1alpha1.DeploymentLock)
@@ -291,7 +296,9 @@ func isHeldBy(o *v1alpha1.DeploymentLock, uid string, token int64) bool {
 
 // queryClusters calls query for all clusters concurrently, and returns the results. After each result, stopAfter may
 // return a timer that ends the wait for the remaining clusters; see kube.QueryClusters.
-func queryClusters[T any](ctx context.Context, members []*memberCluster, query func(context.Context, *memberCluster) T, stopAfter func([]T) <-chan time.Time) []T {
+func queryClusters[T any](
+	ctx context.Context, members []*memberCluster, query func(context.Context, *memberCluster) T, stopAfter func([]T) <-chan time.Time,
+) []T {
 	if len(members) == 0 {
 		return nil
 	}
@@ -321,8 +328,8 @@ func expiredTimer() <-chan time.Time {
 	return c
 }
 
-// readAll reads the lock in the given clusters. Once a majority has responded, the others get a short grace
-// period. The reading of a cluster that responds later has an error.
+// readAll reads the lock in the given clusters. Once a majority has responded, the others get a short grace period. A
+// cluster that misses the grace period gets a lockReading with an error.
 func (l *Lock) readAll(ctx context.Context, members []*memberCluster) []lockReading {
 	gracePeriod := min(kube.SlowClusterWait, l.requestTimeout())
 	read := func(ctx context.Context, m *memberCluster) lockReading { return m.read(ctx) }

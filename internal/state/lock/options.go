@@ -34,7 +34,7 @@ const (
 type Options struct {
 	// Clients of the only cluster. Exactly one of Clients and Members is set.
 	Clients *kube.Clients
-	// Members are the clients of every Kubernetes cluster that the lock may need, by name. They may include clusters
+	// Members maps cluster names to clients, for a lock that spans several Kubernetes clusters. It can include clusters
 	// that are not in Names, because a cluster that leaves the list must be reached one last time.
 	Members map[string]*kube.Clients
 	// Names lists the clusters that the lock spans now (the member clusters). It defaults to all keys of Members.
@@ -69,8 +69,8 @@ type Lock struct {
 	name              string
 	members           []*memberCluster // the current member clusters, sorted by name
 	formerMembers     []*memberCluster // clusters that have clients, but are not in the member list
-	memberNames       []string         // of members; empty for a single cluster
-	generation        int64
+	memberNames       []string         // the names of the member clusters; empty for a single cluster
+	generation        int64            // the version of the member list; see Options.Generation
 	ttl               time.Duration
 	holder            v1alpha1.Holder
 	highestKnownToken func(context.Context) (int64, error)
@@ -89,7 +89,8 @@ type Lock struct {
 // New validates the options. It makes no request. Errors are fault.Config.
 func New(options Options) (*Lock, error) {
 	l := &Lock{
-		name: options.Name, ttl: options.TTL, holder: options.Holder, highestKnownToken: options.HighestKnownToken, log: options.Logger, clock: options.Clock, wallClock: options.WallClock,
+		name: options.Name, ttl: options.TTL, holder: options.Holder, highestKnownToken: options.HighestKnownToken,
+		log: options.Logger, clock: options.Clock, wallClock: options.WallClock,
 		loggedLookupFailures: map[string]bool{}, loggedUnhealthy: map[string]bool{}, clusterByObjectUID: map[types.UID]string{},
 		slowClusters: cmp.Or(options.SlowClusters, &laggard.Set{}),
 	}
@@ -169,7 +170,7 @@ func (l *Lock) pollInterval() time.Duration { return jitter(min(1500*time.Millis
 
 // jitter returns d changed by up to a fifth, so that waiters spread out.
 func jitter(d time.Duration) time.Duration {
-	if d < 5 {
+	if d < 5 { // nanoseconds; rand.N panics if its argument is 0
 		return d
 	}
 	return d - d/5 + rand.N(d*2/5)

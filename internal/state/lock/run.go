@@ -31,7 +31,7 @@ func (l *Lock) lookUpRun(ctx context.Context, reading lockReading) runState {
 	runCluster := l.clusterOfRun(reading.cluster, run)
 	resource, known := runResources[run.Kind]
 	groupVersion, err := schema.ParseGroupVersion(run.APIVersion)
-	if runCluster == nil || l.slowClusters.Has(runCluster.name) {
+	if runCluster == nil || l.slowClusters.Has(runCluster.name) { // a request to a slow cluster would delay every poll
 		return runState{}
 	}
 	if !known || err != nil || run.Name == "" {
@@ -77,13 +77,13 @@ func (l *Lock) clusterOfRun(lockCluster *memberCluster, run v1alpha1.RunReferenc
 	return nil
 }
 
-// finalPhaseOf returns the final phase or condition of a Workflow, Job or Pod; empty while it may still make
-// changes.
+// finalPhaseOf returns the final phase or condition of a Workflow, Job or Pod; empty while it can still make changes.
 func finalPhaseOf(object *unstructured.Unstructured) string {
 	phase, _, _ := unstructured.NestedString(object.Object, "status", "phase")
 	switch object.GetKind() {
 	case "Workflow":
-		// The phase may be final while the exit handler still works on the network.
+		// Argo can set a final phase while the Workflow's exit handler is still changing the validator network, so
+		// finishedAt must be set too.
 		finishedAt, _, _ := unstructured.NestedString(object.Object, "status", "finishedAt")
 		finalPhase := phase == "Succeeded" || phase == "Failed" || phase == "Error"
 		if finishedAt != "" && finalPhase {
@@ -93,7 +93,8 @@ func finalPhaseOf(object *unstructured.Unstructured) string {
 		conditions, _, _ := unstructured.NestedSlice(object.Object, "status", "conditions")
 		for _, c := range conditions {
 			c, _ := c.(map[string]any)
-			// FailureTarget and SuccessCriteriaMet don't count: pods still run then.
+			// The conditions FailureTarget and SuccessCriteriaMet do not count, because they are set while pods are
+			// still running.
 			if t := c["type"]; c["status"] == "True" && (t == "Complete" || t == "Failed") {
 				return fmt.Sprint(t)
 			}

@@ -70,10 +70,11 @@ func (w *waiter) sleep(ctx context.Context, d time.Duration, wakeOnChange bool) 
 	}
 }
 
-// watch signals w.changed when one cluster's lock is released, taken over or deleted. Like any request, a
-// watch ends after kube.RequestTimeout. The first event of the next watch reveals a change in between.
+// watch signals w.changed when one cluster's lock is released, taken over or deleted. Like any request, a watch ends
+// after kube.RequestTimeout. A change between two watches is not missed, because each watch begins with an event for
+// the object's current state.
 func (w *waiter) watch(cluster *memberCluster) {
-	token := int64(-1)
+	token := int64(-1) // no event has been seen yet
 	for w.ctx.Err() == nil {
 		selector := fields.OneTermEqualSelector("metadata.name", w.lock.name).String()
 		startedAt := w.lock.clock.Now()
@@ -95,8 +96,9 @@ func (w *waiter) watch(cluster *memberCluster) {
 	}
 }
 
-// readEvents reads events until the watch ends, and signals every change other than a renewal. It takes and returns the
-// last fencing token seen, which is negative before the first event.
+// readEvents reads events until the watch ends, and signals every change other than a renewal. A new holder is
+// recognized by a new fencing token. lastToken is the token in the last event of the previous watch, or negative if
+// there was no event. The result is the value of lastToken for the next watch.
 func (w *waiter) readEvents(stream watch.Interface, lastToken int64) int64 {
 	defer stream.Stop()
 	for {

@@ -14,6 +14,7 @@ import (
 func mergeAnnotations(target *metav1.ObjectMeta, copies []*replica) {
 	copiesByAnnotation := map[string][]*replica{}
 	for _, c := range copies {
+		// The stamp is a bookkeeping annotation that is specific to each copy, so it is not merged.
 		for name := range withoutStamp(c.network.Annotations) {
 			if strings.HasPrefix(name, v1alpha1.GroupVersion.Group+"/") {
 				copiesByAnnotation[name] = append(copiesByAnnotation[name], c)
@@ -21,6 +22,7 @@ func mergeAnnotations(target *metav1.ObjectMeta, copies []*replica) {
 		}
 	}
 	for name, annotated := range copiesByAnnotation {
+		// Pick the copy that was annotated last. Rollcall's own writes, which only replicate the value, do not count.
 		latest := highestScoring(annotated, func(c *replica) []int64 { return []int64{c.writtenAt(name, excludeRunWrites)} })[0]
 		metav1.SetMetaDataAnnotation(target, name, latest.network.Annotations[name])
 	}

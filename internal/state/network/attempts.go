@@ -12,17 +12,19 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// This file maintains status.attempts, newest entry first. It counts how often reconcile has run the same automatic
-// repair, so that a repair that keeps failing is delayed and finally reported in the Stalled condition.
+// This file maintains status.attempts, newest entry first. Reconcile is the periodic check that starts an operation,
+// called a repair, when the network differs from its desired state. status.attempts counts how often it has run the
+// same repair, so that a repair that keeps failing is delayed and finally reported in the Stalled condition.
 //
-// An operation has one entry for each digest of its inputs. With a single entry, a pod that alternates between two
+// A repair's inputs are the state on which its result depends. An operation has a separate entry for each hash (digest)
+// of its inputs. With a single entry that restarted at each change of the inputs, a pod that alternates between two
 // states would keep resetting the count.
 
 const (
-	// maxAttempts is the CRD's limit.
+	// maxAttempts is the CRD's limit on the length of status.attempts. It does not limit how often a repair runs.
 	maxAttempts = 8
-	// longRunDuration is the duration from which a run counts as slow. A slow run has held the network's lock, and so
-	// has kept users from running other operations.
+	// longRunDuration is the minimum duration of a run that counts as slow. A slow run has held the network's lock, and
+	// so has kept users from running other operations.
 	longRunDuration = 30 * time.Second
 )
 
@@ -47,7 +49,8 @@ func AttemptOf(n *v1alpha1.ValidatorNetwork, repair RepairID) v1alpha1.Attempt {
 }
 
 // indexOfRepairAttempt returns the index of a repair's entry in status.attempts, or -1. An entry without inputs also
-// matches. A first failure is recorded without inputs, and is attributed to the state that the failed run left behind.
+// matches. The first failure of an operation is recorded that way, and the next reconciliation attributes it to the
+// state that the failed run left behind.
 func indexOfRepairAttempt(n *v1alpha1.ValidatorNetwork, repair RepairID) int {
 	return slices.IndexFunc(n.Status.Attempts, func(a v1alpha1.Attempt) bool {
 		return a.Operation == repair.Operation && (a.Inputs == repair.InputsDigest || a.Inputs == "")
@@ -58,8 +61,9 @@ func indexOfNewestAttempt(n *v1alpha1.ValidatorNetwork, operation string) int {
 	return slices.IndexFunc(n.Status.Attempts, func(a v1alpha1.Attempt) bool { return a.Operation == operation })
 }
 
-// attemptFromHistory reconstructs an entry from the operation history. It is needed with the CRD of an earlier release,
-// which prunes status.attempts. Such an installation would otherwise repeat a failing repair without a backoff.
+// attemptFromHistory reconstructs an entry from the operation history. It is needed if the CRD of an earlier release is
+// installed, because the API server then drops the unknown field status.attempts. Such an installation would otherwise
+// repeat a failing repair without a backoff.
 func attemptFromHistory(n *v1alpha1.ValidatorNetwork, repair RepairID) v1alpha1.Attempt {
 	attempt := v1alpha1.Attempt{Operation: repair.Operation}
 	for _, op := range OperationsNewestFirst(n) {
@@ -145,23 +149,25 @@ func RecordFailureBeforeLock(n *v1alpha1.ValidatorNetwork, operation string, cod
 		return false
 	}
 	countRun(n, v1alpha1.Attempt{Operation: operation, Reason: code.String(), Message: clipMessage(message.String())}, now)
+	// A pod restart that waits for a user takes precedence: stallForTransitions then sets Stalled with its own message.
 	if code == fault.Refused && !stallForTransitions(n) {
 		setConditionWithAdvice(n, v1alpha1.ConditionStalled, true, v1alpha1.ReasonRepairStalled, message)
 	}
 	return true
 }
 
-// ResetAttempts clears the counts. Call it for a user's command, which may have fixed a cause that the digest
-// does not cover.
+// ResetAttempts clears the counts. Call it when a user runs an operation. The user might have fixed the cause of the
+// failures in a way that does not change the digest of the inputs.
 func ResetAttempts(n *v1alpha1.ValidatorNetwork) { n.Status.Attempts = nil }
 
-// PruneAttempts drops the entries of the operations that are no longer needed. It sets the Stalled condition with
-// stalledAdvice, for a repair that keeps failing, or clears it if stalledAdvice is empty. It reports whether the status
-// has changed.
+// PruneAttempts drops the entries of the operations that are no longer needed. stalledAdvice describes a repair that
+// keeps failing, and becomes the message of the Stalled condition. If it is empty, a Stalled condition that was set for
+// such a repair is cleared. It reports whether the status has changed.
 func PruneAttempts(n *v1alpha1.ValidatorNetwork, neededOperations []string, stalledAdvice remedy.Advice) bool {
 	last, countBefore := n.Status.LastOperation, len(n.Status.Attempts)
 	n.Status.Attempts = slices.DeleteFunc(n.Status.Attempts, func(a v1alpha1.Attempt) bool {
-		// Keep the entry of the last failed operation, or attemptFromHistory would reconstruct it.
+		// If the last operation has failed, keep its entry. Otherwise attemptFromHistory would only reconstruct the
+		// entry.
 		failedLast := last != nil && last.Type == a.Operation && last.Phase == v1alpha1.OperationFailed
 		return !failedLast && !slices.Contains(neededOperations, a.Operation)
 	})

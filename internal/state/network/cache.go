@@ -10,30 +10,31 @@ import (
 )
 
 // A network that spans several Kubernetes clusters (its member clusters) has a copy of the ValidatorNetwork in each.
-// This file caches the copies, to save a read from all clusters before each status write. A patch requires the cached
-// resourceVersion, so an outdated cache causes a conflict and a fresh read.
+// This file caches the copies, to save a read from all clusters before each status write. Each patch has the cached
+// resourceVersion as a precondition, so an outdated cache causes a conflict and a fresh read.
 
-// cacheTTL is how long the cache may replace the read before a write. It is short, because that read has a second
-// purpose: it fails if a majority of the clusters is unreachable, which keeps the process from writing to a minority.
+// cacheTTL is how long the cached copies can be used in place of the read that precedes a write. It is short, because
+// that read has a second purpose: it fails if a majority of the clusters is unreachable, which keeps the process from
+// writing to a minority.
 const cacheTTL = 2 * kube.SlowClusterWait
 
 // cachedCopies are the member clusters' latest responses.
 type cachedCopies struct {
-	localReplica, clusterListSource replica
+	localReplica, clusterListSource replica // the copy in this process's cluster, and the copy with the newest list of member clusters
 	replicas                        []replica
 	cachedAt                        time.Time
 }
 
-// ShareCacheWith makes this store use the cache of the store of an earlier step in the same process. If earlier is nil,
-// the cache stays disabled.
+// ShareCacheWith enables the cache, and shares it with earlier: the store that a previous step of the operation has
+// used in the same process. If earlier is nil, the cache stays disabled.
 func (s *Store) ShareCacheWith(earlier *Store) {
 	if earlier != nil && earlier.name == s.name {
 		s.cache, s.cacheEnabled = earlier.cache, true
 	}
 }
 
-// GetCached is like Get, but may use the cache, and so may miss a change that has not reached this process's
-// cluster. The caller must write the status next, and act only on the result of that write.
+// GetCached is like Get, but can use the cache, and so can miss a change that has not reached this process's cluster.
+// The caller must write the status next, and act only on the result of that write.
 func (s *Store) GetCached(ctx context.Context) (*v1alpha1.ValidatorNetwork, error) {
 	if cached := s.readFromCache(ctx); cached != nil {
 		return cached.network, nil
@@ -52,7 +53,9 @@ func (s *Store) cacheCopies(result *mergedNetwork) {
 	if !slices.EqualFunc(agreeing, members, func(c *replica, name string) bool { return c.cluster == name }) {
 		return
 	}
-	s.cache.Store(&cachedCopies{localReplica: result.localReplica, clusterListSource: result.clusterListSource, replicas: slices.Clone(result.replicas), cachedAt: time.Now()})
+	s.cache.Store(&cachedCopies{
+		localReplica: result.localReplica, clusterListSource: result.clusterListSource, replicas: slices.Clone(result.replicas), cachedAt: time.Now(),
+	})
 }
 
 func (s *Store) clearCache() { s.cache.Store(nil) }
@@ -75,8 +78,9 @@ func (s *Store) readFromCache(ctx context.Context) *mergedNetwork {
 	return result
 }
 
-// updateFromCache writes a status change based on the cached copies. If it sends nothing, it returns nil and no error.
-// The caller must then read the network, because the cache cannot prove that there is nothing to write.
+// updateFromCache writes a status change based on the cached copies. It returns nil and no error if the cache is not
+// usable, or if mutate changes nothing. The caller must then read the network and try again, because mutate might
+// change a newer state.
 func (s *Store) updateFromCache(ctx context.Context, token int64, mutate func(*v1alpha1.ValidatorNetwork) bool) (*v1alpha1.ValidatorNetwork, error) {
 	cached := s.readFromCache(ctx)
 	if cached == nil || highestToken(cached.network) > token {
@@ -90,7 +94,8 @@ func (s *Store) updateFromCache(ctx context.Context, token int64, mutate func(*v
 	if err != nil || s.cache.Load() != nil {
 		return written, err
 	}
-	// The write succeeded in a majority, but left the cache empty, so some copy did not accept it. That copy may have a
-	// user's edit, which the caller must see.
+	// The write succeeded in a majority. It refills the cache only if all copies agree, so the empty cache means that
+	// some copy did not accept the write. That copy might have a user's edit, which the caller must see, so read the
+	// network again.
 	return s.readAndUpdate(ctx, token, statusOnly, func(*v1alpha1.ValidatorNetwork) bool { return false })
 }

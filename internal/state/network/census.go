@@ -38,6 +38,7 @@ func RecordCensus(n *v1alpha1.ValidatorNetwork, observed *census.Census) {
 		entry.KeyMismatch = validator.KeyMismatch
 		recordPlacement(entry, observed, validator)
 		expirePrepared(n, validator)
+		// Record when the validator joined or left the consensus set. SetEntry is nil while it is outside that set.
 		switch {
 		case validator.SetEntry != nil && (entry.JoinedHeight == 0 || entry.LeftHeight > 0):
 			entry.JoinedHeight, entry.LeftHeight = firstHeightInSet(observed, entry.Address), 0
@@ -47,7 +48,10 @@ func RecordCensus(n *v1alpha1.ValidatorNetwork, observed *census.Census) {
 		if entry.Signing || (validator.SetEntry == nil && entry.LeftHeight > 0) {
 			entry.Tx = "" // the transaction has taken effect
 		}
-		if observed.MayHavePod(observed.WorkingNodeOf(validator)) && !observed.NodeStates.Layout.IsRetired(validator.Ordinal) && !skipped.Has(validator.Ordinal) {
+		// A retired validator (removed by name) does not count even if it has a pod. Neither does a skipped validator, which
+		// is not meant to be staked and only fills a gap in the ordinals.
+		isExcluded := observed.NodeStates.Layout.IsRetired(validator.Ordinal) || skipped.Has(validator.Ordinal)
+		if observed.MayHavePod(observed.WorkingNodeOf(validator)) && !isExcluded {
 			status.Validators++
 		}
 	}
@@ -60,8 +64,9 @@ func RecordCensus(n *v1alpha1.ValidatorNetwork, observed *census.Census) {
 	setReadiness(n, observed, health, inputs)
 }
 
-// RecordSigningState updates only the signing state, the keys observed in Secrets, and Ready. Unlike RecordCensus, it
-// accepts no new validator, key or stake into status.roster, so a run that has failed may call it.
+// RecordSigningState updates only which validators sign, whether their Secrets hold an unexpected key, the status of
+// the non-validator nodes, and Ready. Unlike RecordCensus, it adds no new validator, key or stake to status.roster, so
+// it is safe to call after a run has failed.
 func RecordSigningState(n *v1alpha1.ValidatorNetwork, observed *census.Census) {
 	health := EvaluateHealth(n, observed, verdict.Options{})
 	for i := range n.Status.Roster {
@@ -111,8 +116,11 @@ func setReadiness(n *v1alpha1.ValidatorNetwork, observed *census.Census, health 
 
 // Reasons of the Ready condition, besides census.ReasonHalted and census.ReasonStuck.
 const (
-	ReasonAllSigning        = v1alpha1.ReasonAllSigning
-	ReasonNotAllSigning     = v1alpha1.ReasonNotAllSigning
+	// ReasonAllSigning: all desired validators are in the consensus set and sign.
+	ReasonAllSigning = v1alpha1.ReasonAllSigning
+	// ReasonNotAllSigning: the validators that run, are in the consensus set or sign differ from the desired validators.
+	ReasonNotAllSigning = v1alpha1.ReasonNotAllSigning
+	// ReasonTransitionPending: a pod restart is in progress.
 	ReasonTransitionPending = v1alpha1.ReasonTransitionPending
 	// ReasonTransactionPending: the outcome of a transaction is not known yet.
 	ReasonTransactionPending = v1alpha1.ReasonTransactionPending
@@ -133,7 +141,8 @@ func CensusChangesStatus(n *v1alpha1.ValidatorNetwork, observed *census.Census) 
 	if countersDiffer || !equality.Semantic.DeepEqual(oldStatus.Followers, newStatus.Followers) {
 		return true
 	}
-	// Compare only if the field is stored. An older CRD prunes it, and each reconciliation would then write it again.
+	// Compare ProvenRevisions (the StatefulSet revisions that are known to work) only if the field is stored. With an
+	// older CRD the API server drops the field, and each reconciliation would then see a change and write it again.
 	if len(oldStatus.ProvenRevisions) > 0 && !maps.Equal(oldStatus.ProvenRevisions, newStatus.ProvenRevisions) {
 		return true
 	}
@@ -155,8 +164,9 @@ func CensusChangesStatus(n *v1alpha1.ValidatorNetwork, observed *census.Census) 
 // RecordUnreachable records that the chain cannot be queried, so no validator is known to sign. It returns
 // false if that is already recorded. It keeps the first cause, because the wording varies between attempts.
 func RecordUnreachable(n *v1alpha1.ValidatorNetwork, cause string) bool {
-	// A run that was killed leaves Stalled cleared. The drift check would set it again, but cannot run without the
-	// chain.
+	// A run clears the Stalled condition, and does not set it again if it is killed. Normally the next reconciliation
+	// restores the condition, but that check needs the chain. Therefore restore it here if a transition waits for a
+	// user.
 	becameStalled := !meta.IsStatusConditionTrue(n.Status.Conditions, v1alpha1.ConditionStalled) && stallForTransitions(n)
 	ready := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionReady)
 	if ready != nil && ready.Reason == ReasonUnreachable && ready.ObservedGeneration == n.Generation {
@@ -208,8 +218,8 @@ func recomputeCounters(n *v1alpha1.ValidatorNetwork) {
 		}
 	}
 	ready := meta.FindStatusCondition(status.Conditions, v1alpha1.ConditionReady)
-	replaceable := ready != nil && (ready.Status == metav1.ConditionTrue || ready.Reason == ReasonTransitionPending)
-	if pending := DescribeTransitions(n); pending != "" && replaceable {
+	canOverwriteReady := ready != nil && (ready.Status == metav1.ConditionTrue || ready.Reason == ReasonTransitionPending)
+	if pending := DescribeTransitions(n); pending != "" && canOverwriteReady {
 		SetReady(n, false, ReasonTransitionPending, "in progress: "+pending)
 	}
 }
@@ -228,8 +238,8 @@ func markNotReadyAfterFailure(n *v1alpha1.ValidatorNetwork, inputs CountInputs) 
 	SetReady(n, false, reason, message)
 }
 
-// markGenerationObserved sets every observedGeneration to the current generation, which clients wait for after an edit.
-// It also updates the Overridden condition.
+// markGenerationObserved sets every observedGeneration to the current generation. Clients wait for that after they edit
+// the spec. It also updates the Overridden condition.
 func markGenerationObserved(n *v1alpha1.ValidatorNetwork, inputs CountInputs) {
 	status := &n.Status
 	status.ObservedGeneration = n.Generation
@@ -248,9 +258,11 @@ func computeReadiness(n *v1alpha1.ValidatorNetwork, inputs CountInputs) (ready b
 		return false, ReasonTransactionPending, "a transaction may still be included for " + fault.JoinNames(roster.LayoutOf(n).Names(withPendingTx))
 	}
 	status, desiredCount := &n.Status, TargetCount(n, inputs)
-	desired, _ := roster.LayoutOf(n).ValidatorsForCount(int(desiredCount)) // if the network lists too few validators, the step that selects them reports that
-	localCount := desiredCount - int32(len(desired)-len(desired.Without(census.ValidatorsWithMovedKey(n))))
-	// A validator whose key has moved to another network needs no pod.
+	// The error means that the network lists too few validators. The operation that selects the validators reports it.
+	desired, _ := roster.LayoutOf(n).ValidatorsForCount(int(desiredCount))
+	// A validator whose key has moved to another network does not sign here. It can have a pod, but needs none.
+	movedCount := len(desired) - len(desired.Without(census.ValidatorsWithMovedKey(n)))
+	localCount := desiredCount - int32(movedCount)
 	podsMatch := localCount <= status.Validators && status.Validators <= desiredCount
 	if podsMatch && status.Bonded == localCount && status.Signing == localCount {
 		return true, ReasonAllSigning, fmt.Sprintf("all %d validators are in the consensus set and signing", localCount)
@@ -264,8 +276,8 @@ func describeCounts(n *v1alpha1.ValidatorNetwork, inputs CountInputs) string {
 		TargetCount(n, inputs), status.Validators, status.Bonded, status.Signing)
 }
 
-// setOverridden sets the Overridden condition, which is true if a manifest specifies a count that is not in
-// effect.
+// setOverridden sets the Overridden condition, which is true if a user's manifest specifies a number of validators that
+// differs from the number in effect.
 func setOverridden(n *v1alpha1.ValidatorNetwork, inputs CountInputs) {
 	desired := ResolveDesiredCount(n, inputs)
 	if desired.OverriddenManifest != nil {

@@ -20,9 +20,9 @@ import (
 // This file resets a ValidatorNetwork when its chain is replaced with a new chain, as happens when a test network
 // restarts from genesis.
 
-// ResetForNewChain resets a network's state for a new chain with the given number of validators; 0 selects the count of
-// the latest manifest. The function lists the status fields to keep, so a field that is added to the API later is reset
-// by default.
+// ResetForNewChain resets a network's state for a new chain with the given number of validators. If validators is 0, it
+// uses the number in the most recently applied manifest. The function lists the status fields to keep, so a field that
+// is added to the API later is reset by default.
 func ResetForNewChain(n *v1alpha1.ValidatorNetwork, validators int32) {
 	desired := TargetCount(n, CountInputs{})
 	RecordManifestCounts(n)
@@ -31,7 +31,8 @@ func ResetForNewChain(n *v1alpha1.ValidatorNetwork, validators int32) {
 		Token: old.Token, Revision: old.Revision, Selector: old.Selector, Storage: old.Storage, Roster: keyLocations(old.Roster),
 		// Drop the validator counts that Rollcall itself wrote. They would imply that a run has already accepted a
 		// count for the new chain.
-		Manifests:  slices.DeleteFunc(old.Manifests, func(m v1alpha1.ManifestNumbers) bool { return m.By == fieldManager }),
+		Manifests: slices.DeleteFunc(old.Manifests, func(m v1alpha1.ManifestNumbers) bool { return m.By == fieldManager }),
+		// Keep only KeyReturned. It warns that a Secret holds a key that also exists at another signer, on any chain.
 		Conditions: slices.DeleteFunc(old.Conditions, func(c metav1.Condition) bool { return c.Type != v1alpha1.ConditionKeyReturned }),
 	}
 	if validators > 0 {
@@ -41,8 +42,8 @@ func ResetForNewChain(n *v1alpha1.ValidatorNetwork, validators int32) {
 	}
 	desired = min(max(desired, n.Spec.Safety.MinValidators), n.Spec.Safety.MaxValidators)
 	n.Spec.Wanted, n.Spec.Validators, n.Status.Wanted, n.Spec.Retired = desired, desired, desired, nil
-	// Keep only the upgrades that a user has listed without a halt height. They have no effect until the new chain
-	// votes for them.
+	// Keep only the upgrades that a user has listed without a halt height, because such a height refers to the old
+	// chain. The remaining upgrades have no effect until the new chain votes for them.
 	n.Spec.Upgrades = slices.DeleteFunc(n.Spec.Upgrades, func(u v1alpha1.UpgradeSpec) bool {
 		return u.HaltHeight > 0 || !fieldmanager.UserOwnsListItem(n.ManagedFields, u.Name, "spec", "upgrades")
 	})
@@ -92,6 +93,7 @@ func (s *Store) Recreate(ctx context.Context, chainID string, dryRun bool) error
 		}
 		return explainAPIError(err, "create", n.Namespace, n.Name)
 	}
+	// Before deleting anything, check with a dry run that the API server would accept the new object.
 	if err := create(ctx, metav1.DryRunAll); err != nil {
 		return err
 	}
@@ -100,8 +102,9 @@ func (s *Store) Recreate(ctx context.Context, chainID string, dryRun bool) error
 		options.DryRun = []string{metav1.DryRunAll}
 		return explainAPIError(objects.Delete(ctx, n.Name, options), "delete", n.Namespace, n.Name)
 	}
-	// Ignore cancellation, because an interruption between the delete and the create would lose the spec.
-	// Create even if the delete fails, because only its response may have been lost.
+	// Ignore cancellation, because an interruption between the delete and the create would lose the spec. Create the
+	// object even if the delete returns an error, because the delete might have succeeded and only its response was
+	// lost.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 4*kube.RequestTimeout)
 	defer cancel()
 	deleteErr := objects.Delete(ctx, n.Name, options)

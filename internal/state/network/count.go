@@ -10,9 +10,10 @@ import (
 
 // This file checks and explains the desired number of validators, called the count.
 
-// CountOfUnfinishedRun returns the validator count of an unfinished operation that the given run (a Workflow, Job or
-// Pod) has already recorded. A later pod of the same run must keep that count, because the desired count may have
-// changed since, or may have been withdrawn when the first pod failed.
+// CountOfUnfinishedRun returns the validator count that a run (a Workflow, Job or Pod) has recorded for its operation,
+// unless that operation has succeeded. If the run is retried in a new pod, that pod must use the same count. The
+// network's desired count is no substitute: a user might have edited it since, or Rollcall might have reverted it when
+// the first pod failed.
 func CountOfUnfinishedRun(n *v1alpha1.ValidatorNetwork, runUID string) (count int, found bool) {
 	op := n.Status.LastOperation
 	if op == nil || op.Run.UID != runUID || op.Phase == v1alpha1.OperationSucceeded {
@@ -28,7 +29,8 @@ func CheckCount(n *v1alpha1.ValidatorNetwork, count int) error {
 		return fault.New(fault.Config, "ValidatorNetwork %s/%s has no desired validator count", n.Namespace, n.Name).
 			WithAdvice("%s", remedy.Kubectl("scale vnet/%s --replicas=N", n.Name).InNamespace(n.Namespace))
 	case count > int(limits.MaxValidators):
-		return fault.New(fault.Config, "%d validators are above the limit of %d", count, limits.MaxValidators).WithAdvice("%s", adviceForCountAboveLimit(n, count))
+		return fault.New(fault.Config, "%d validators are above the limit of %d", count, limits.MaxValidators).
+			WithAdvice("%s", adviceForCountAboveLimit(n, count))
 	case count < int(limits.MinValidators):
 		return fault.New(fault.Config, "%d validators are below the safety minimum of %d", count, limits.MinValidators).
 			WithAdvice("request at least %d, or %s of ValidatorNetwork %s/%s",
@@ -68,7 +70,7 @@ func operationThatSetCount(n *v1alpha1.ValidatorNetwork, count int32) (setter *v
 			setter = &op
 		}
 	}
-	if len(n.Status.History) >= maxHistory { // an earlier operation may have set it
+	if len(n.Status.History) >= maxHistory { // the history is full, so the operation that set the count might have been dropped
 		return nil
 	}
 	return setter

@@ -23,8 +23,9 @@ func RecordFailureSubject(n *v1alpha1.ValidatorNetwork, subject fault.Subject) {
 	failure.Validators = subject.Validators[:min(len(subject.Validators), maxFailedValidators)]
 }
 
-// failureOf returns an operation's failure details. It returns nil if an older CRD has pruned them, or if an
-// older release has left the details of an earlier operation in place.
+// failureOf returns an operation's failure details. It returns nil if they are missing, as with an older CRD that lacks
+// the field. It also returns nil if they belong to an earlier operation, which their different lock token shows: an
+// older Rollcall release does not clear the field.
 func failureOf(op v1alpha1.Operation) *v1alpha1.Failure {
 	if op.Failure == nil || op.Failure.Token != op.Token {
 		return nil
@@ -32,11 +33,12 @@ func failureOf(op v1alpha1.Operation) *v1alpha1.Failure {
 	return op.Failure
 }
 
-// FailedBecauseOf reports whether an operation has failed because of a validator. Without failure details, it
-// searches the operation's message for title, the validator's name as messages print it.
-func FailedBecauseOf(op v1alpha1.Operation, name, title string) bool {
+// FailedBecauseOf reports whether an operation has failed because of a validator. name is the validator's name. If the
+// operation has no failure details, its message is searched for displayName, which is the name as messages print it,
+// such as "validator alice".
+func FailedBecauseOf(op v1alpha1.Operation, name, displayName string) bool {
 	if failure := failureOf(op); failure != nil {
 		return slices.Contains(failure.Validators, name)
 	}
-	return strings.Contains(" "+strings.ReplaceAll(op.Message, ",", " "), " "+title+" ")
+	return strings.Contains(" "+strings.ReplaceAll(op.Message, ",", " "), " "+displayName+" ")
 }

@@ -10,7 +10,8 @@ import (
 )
 
 // This file maintains status.followers. A follower is a full node that signs for no validator, such as a sentry. A
-// transition is the status record of a pod restart in progress. An ordinal is a chain node's index in the network.
+// transition is the status record of a pod restart in progress. An ordinal is the number that identifies a chain node
+// within the network.
 
 // FollowerStatusOf returns the status of a follower; nil if it has none.
 func FollowerStatusOf(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.FollowerStatus {
@@ -45,5 +46,6 @@ func recordFollowers(n *v1alpha1.ValidatorNetwork, observed *census.Census) {
 // NodesInBlockingTransition returns the chain nodes that have a transition. It omits a follower whose transition is
 // stalled (waits for a user), because that follower blocks no validator.
 func NodesInBlockingTransition(n *v1alpha1.ValidatorNetwork) roster.Ordinals {
-	return slices.DeleteFunc(NodesInTransition(n), func(ordinal int) bool { return roster.IsFollower(ordinal) && TransitionOf(n, ordinal).Stalled != "" })
+	isStalledFollower := func(ordinal int) bool { return roster.IsFollower(ordinal) && TransitionOf(n, ordinal).Stalled != "" }
+	return slices.DeleteFunc(NodesInTransition(n), isStalledFollower)
 }

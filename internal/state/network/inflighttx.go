@@ -15,8 +15,8 @@ import (
 // block yet. It is stored in the validator's entry of status.roster, so that a later run waits for its result and does
 // not send it twice. An ordinal is a validator's index in the network.
 
-// ForgetTxAnnotation on a ValidatorNetwork holds the hash of a transaction in flight (sent, but not yet seen
-// in a block). Runs stop waiting for that transaction.
+// ForgetTxAnnotation is set by a user on a ValidatorNetwork, to make operations stop waiting for a transaction in
+// flight. Its value is the transaction's hash.
 const ForgetTxAnnotation = "rollcall.dev/forget-transaction"
 
 // InFlightTxOf returns a copy of a validator's transaction in flight; nil if there is none.
@@ -27,9 +27,9 @@ func InFlightTxOf(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.InFlightT
 	return nil
 }
 
-// SetInFlightTx records a validator's transaction. If the validator is not assigned to a Kubernetes cluster yet, it
-// also records cluster, where its chain node was checked. A later edit of the spec then cannot move the validator away
-// from the node that was staked.
+// SetInFlightTx records a validator's transaction. cluster is the Kubernetes cluster in which the validator's chain
+// node was checked before the transaction. It is recorded too, unless the validator already has a cluster. A later edit
+// of the spec then cannot point the validator at a different chain node than the one that was staked.
 func SetInFlightTx(n *v1alpha1.ValidatorNetwork, ordinal int, cluster string, tx *v1alpha1.InFlightTx) {
 	entry := EnsureRosterEntry(n, ordinal)
 	entry.InFlight, entry.Cluster = tx.DeepCopy(), cmp.Or(entry.Cluster, cluster)
@@ -65,8 +65,9 @@ func FromStoredTx(stored *v1alpha1.InFlightTx) (tx chain.InFlightTx, err error) 
 	return tx, err
 }
 
-// ClearInFlightTx removes a validator's transaction in flight if the hash matches, and reports whether it did. A key
-// rotation that was stalled on that transaction can then continue.
+// ClearInFlightTx removes a validator's transaction in flight if the hash matches, and reports whether it did. If a key
+// rotation was marked as stalled while it waited for that transaction, the mark is cleared, so that the rotation can
+// continue.
 func ClearInFlightTx(n *v1alpha1.ValidatorNetwork, ordinal int, hash string) bool {
 	entry := RosterEntryOf(n, ordinal)
 	if entry == nil || entry.InFlight == nil || entry.InFlight.Hash != hash {
@@ -84,7 +85,7 @@ func PendingTxAdvice(n *v1alpha1.ValidatorNetwork, ordinal int) remedy.Advice {
 	tx, name := InFlightTxOf(n, ordinal), roster.LayoutOf(n).Name(ordinal)
 	var advice remedy.Advice
 	switch {
-	case PreparedTxOf(n, ordinal).Pending():
+	case PreparedTxOf(n, ordinal).Pending(): // the transaction was prepared for offline signing
 		advice = remedy.New("send it again with %s", remedy.SubmitTx("FILE"))
 	case tx.Kind == v1alpha1.TxUnjail || tx.Kind == v1alpha1.TxRotate:
 		advice = remedy.New("send it again with %s", remedy.On(string(tx.Kind), name))

@@ -7,8 +7,9 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 )
 
-// KeyReturned returns the message of the KeyReturned condition; empty unless it is true. The condition means
-// that a Secret again holds a consensus key that has moved to another signer, which risks double signing.
+// KeyReturned returns the message of the KeyReturned condition; empty unless it is true. A key has "returned" if it was
+// moved from a Secret to another signer, and has since reappeared in the Secret. Both places could then sign with it,
+// which risks double signing.
 func KeyReturned(n *v1alpha1.ValidatorNetwork) string {
 	if c := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionKeyReturned); c != nil && c.Status == metav1.ConditionTrue {
 		return c.Message
@@ -29,14 +30,16 @@ func SetKeyReturned(n *v1alpha1.ValidatorNetwork, message string) (changed bool)
 		setCondition(n, v1alpha1.ConditionKeyReturned, true, v1alpha1.ReasonKeyReturned, message)
 	}
 	if ready := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionReady); ready == nil || !chainIsDown(ready.Reason) {
+		// This reason applies only if KeyReturned was cleared. Otherwise SetReady replaces it.
 		SetReady(n, false, ReasonUnverified, "the chain has not been checked since the returned key was removed")
 	}
 	return true
 }
 
 // SetReady sets the Ready condition. While the KeyReturned condition is true, Ready is false with that reason, whatever
-// the arguments are, because a check of the chain does not detect a returned key. The exception is a reason for a
-// halted or unreachable chain, which is kept because an alert depends on it.
+// the arguments are, because a check of the chain does not detect a returned key. There is one exception: if reason
+// says that the chain is halted or unreachable, the arguments are used unchanged, because an alert depends on that
+// reason.
 func SetReady(n *v1alpha1.ValidatorNetwork, ready bool, reason, message string) {
 	if keyMessage := KeyReturned(n); keyMessage != "" && !chainIsDown(reason) {
 		ready, reason, message = false, v1alpha1.ReasonKeyReturned, keyMessage

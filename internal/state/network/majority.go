@@ -73,7 +73,7 @@ func (s *Store) fetchReplicas(ctx context.Context, local replica, names []string
 		case alreadyRead:
 		case name == s.cluster:
 			replicas[name] = local
-			if members[name] != nil && !s.localNameVerified.Load() {
+			if members[name] != nil && !s.localNameVerified.Load() { // read it once more, for checkLocalClusterName
 				pending = append(pending, name)
 			}
 		case members[name] == nil:
@@ -81,6 +81,7 @@ func (s *Store) fetchReplicas(ctx context.Context, local replica, names []string
 				WithAdvice("add a context with that name to the member clusters' kubeconfig: %s", remedy.AddCluster(name))
 		default:
 			pending = append(pending, name)
+			// This error stays unless the cluster responds in time.
 			replicas[name] = replica{cluster: name, err: fault.New(fault.Transient, "no response within %s after the majority responded", kube.SlowClusterWait)}
 		}
 		if replicas[name].err == nil {
@@ -113,7 +114,7 @@ func requireSameChain(local, remote replica) replica {
 // read with this process's client, and viaContext through that context. Their UIDs must match.
 func (s *Store) checkLocalClusterName(ctx context.Context, local, viaContext replica) error {
 	if viaContext.hasResponded() && local.uid() != viaContext.uid() {
-		local = s.readReplica(ctx, s.cluster, s.clients) // it may have been created or deleted between the reads
+		local = s.readReplica(ctx, s.cluster, s.clients) // the network might have been created or deleted between the two reads
 	}
 	switch {
 	case !viaContext.hasResponded() || !local.hasResponded():
@@ -148,8 +149,8 @@ func (s *Store) checkMajority(replicas []replica) error {
 			clusterByUID[c.uid()] = c.cluster
 		}
 	}
-	// Only the UIDs of their copies prove that two members are different clusters. All members without a copy therefore
-	// count as one cluster.
+	// Two names in the kubeconfig could lead to the same cluster, and only different UIDs of the copies rule that out.
+	// All members without a copy therefore count as one cluster.
 	total, majority, uncounted := len(replicas), kube.Majority(len(replicas)), max(withoutCopy-1, 0)
 	if len(errs) == 0 || total-len(errs)-uncounted >= majority {
 		return nil
@@ -163,7 +164,8 @@ func (s *Store) checkMajority(replicas []replica) error {
 	return err
 }
 
-// withNewestClusterList returns a copy with the newest member list.
+// withNewestClusterList returns the replica, among newest and replicas, whose list of member clusters has the highest
+// generation.
 func withNewestClusterList(newest replica, replicas map[string]replica) replica {
 	for _, name := range slices.Sorted(maps.Keys(replicas)) {
 		if r := replicas[name]; r.listGeneration() > newest.listGeneration() {
@@ -188,8 +190,8 @@ func (r *replica) uid() types.UID {
 	return r.network.UID
 }
 
-// graceAfterMajority returns a function for laggard.Gather that starts the grace period for slower clusters once
-// need responses have succeeded.
+// graceAfterMajority returns a function for laggard.Gather that starts the grace period for slower clusters once the
+// required number of responses have succeeded.
 func graceAfterMajority[T any](required int, succeeded func(T) bool) func([]T) <-chan time.Time {
 	return func(responses []T) <-chan time.Time {
 		successes := 0

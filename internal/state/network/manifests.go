@@ -17,14 +17,16 @@ import (
 )
 
 // This file decides the desired number of validators (the count) when manifests, users and Rollcall all write it. A
-// count is accepted once a run has planned an operation for it; status.wanted then records it.
+// count is accepted once a run (the Workflow, Job or Pod that carries out an operation) has made a plan to reach it;
+// status.wanted then records it.
 //
 // A count in a manifest is ambiguous. It is a request if the file was just edited, but not if a tool reapplies an old
 // file. Rollcall therefore records each field manager's last count in status.manifests, and treats a count as a request
 // only if the same manager applied a different count before. The managers come from metadata.managedFields.
 
-// lastAppliedManager is the manager name under which the annotation of client-side apply is recorded. The annotation
-// has the manifest's count even if the field already had that value, and so was not written.
+// lastAppliedManager is the name in status.manifests for a count that comes from kubectl's last-applied-configuration
+// annotation. Client-side apply does not write a field that already has the right value, so only that annotation
+// reliably shows the manifest's count.
 const lastAppliedManager = "last-applied-configuration"
 
 // manifestCount is the value of spec.validators in one field manager's manifest.
@@ -63,9 +65,12 @@ func manifestCounts(object metav1.Object, current int32) (counts []manifestCount
 // previous count, and from the latest count of any manifest. A manager's first count is never new, because its file may
 // be old.
 //
-// A manager that uses Update leaves no trace when it writes an unchanged value. If there is such a manager, a count
-// that Rollcall itself has written since is not new either, because the manifest may have changed to that count at that
-// time without being noticed.
+// A manager that uses Update leaves no trace when it writes an unchanged value. If there is such a manager, a count is
+// not new either if Rollcall itself has written that count since the manager's previous count. For example, Rollcall
+// scales from 4 to 5, and the manifest is changed to 5, which leaves no trace. Rollcall then scales to 6. When the
+// manifest is reapplied, its 5 looks new, but is not.
+//
+// recorded is status.manifests, newest first. Its field Quiet marks a manager that uses Update.
 func isNewRequest(recorded []v1alpha1.ManifestNumbers, candidate manifestCount) bool {
 	anyUsesUpdate := candidate.usesUpdate || slices.ContainsFunc(recorded, func(m v1alpha1.ManifestNumbers) bool { return m.Quiet })
 	latestManifestCount, rollcallCounts := int32(0), 0
@@ -74,6 +79,7 @@ func isNewRequest(recorded []v1alpha1.ManifestNumbers, candidate manifestCount) 
 		switch {
 		case recorded[i].By == fieldManager:
 			rollcallCounts++
+			// At maxRollcallCounts, older counts of Rollcall have been dropped, and any of them could have matched.
 			if anyUsesUpdate && (recordedCount == candidate.validators || rollcallCounts >= maxRollcallCounts) {
 				return false
 			}
@@ -86,7 +92,7 @@ func isNewRequest(recorded []v1alpha1.ManifestNumbers, candidate manifestCount) 
 	return false
 }
 
-// The CRD's limit on the entries of status.manifests, and how many of them may be Rollcall's own counts.
+// The CRD's limit on the entries of status.manifests, and the limit on those entries that are Rollcall's own counts.
 const (
 	maxManifestCounts = 64
 	maxRollcallCounts = 32
@@ -111,7 +117,7 @@ func addManifestCounts(recorded *[]v1alpha1.ManifestNumbers, counts []manifestCo
 	return changed
 }
 
-// addRollcallCount adds a count that Rollcall writes to spec.validators to status.manifests.
+// addRollcallCount records in status.manifests that Rollcall itself has set spec.validators to the given count.
 func addRollcallCount(recorded *[]v1alpha1.ManifestNumbers, validators int32) {
 	rollcallCounts := 0
 	others := slices.DeleteFunc(slices.Clone(*recorded), func(m v1alpha1.ManifestNumbers) bool {
@@ -131,7 +137,7 @@ func RecordManifestCounts(n *v1alpha1.ValidatorNetwork) (changed bool) {
 }
 
 // PendingManifestChange describes the tool, such as a GitOps controller, that has applied a count other than its
-// recorded count; empty if there is none. Such a tool may still be in the middle of its change. kubectl is ignored,
+// recorded count; empty if there is none. Such a tool might still be in the middle of its change. kubectl is ignored,
 // because it applies a whole change in one request.
 func PendingManifestChange(n *v1alpha1.ValidatorNetwork) string {
 	for _, specified := range manifestCounts(n, n.Spec.Validators) {
@@ -148,8 +154,9 @@ func PendingManifestChange(n *v1alpha1.ValidatorNetwork) string {
 var manifestAppliers = []string{"kubectl-replace", "helm", "argocd-controller", "Terraform"}
 
 // ReplicasWriter returns the field manager that set a StatefulSet's replicas, and whether the value is a deliberate
-// request. It is deliberate if it comes from a manual change, or from a controller that does not apply
-// manifests. A manifest may only repeat an old value, or omit the field so that Kubernetes sets the default.
+// request. It is deliberate if it comes from a manual change, or from a controller that does not apply manifests. A
+// value from a manifest is not deliberate, because the manifest might just repeat an old value, or omit the field so
+// that Kubernetes sets the default.
 func ReplicasWriter(set *appsv1.StatefulSet) (manager string, deliberate bool) {
 	if len(set.ManagedFields) == 0 {
 		return "an unknown client", true
@@ -163,9 +170,10 @@ func ReplicasWriter(set *appsv1.StatefulSet) (manager string, deliberate bool) {
 			fieldmanager.OwnsField(entry, "metadata", "annotations", corev1.LastAppliedConfigAnnotation)
 		return writer.Name, writer.Kind != fieldmanager.KindManifest || !applied
 	}
-	// The field has no manager. With this annotation, an admission policy keeps manifests from changing the replicas,
-	// so the change was manual. Kubernetes records kubectl scale as a manager only for a field that already has a
-	// manager.
+	// The field has no manager, which has two possible causes: a manifest omits the field, or a user ran kubectl scale.
+	// (Kubernetes records kubectl scale as a manager only for a field that already has a manager.) If the StatefulSet
+	// has the following annotation, an admission policy keeps manifests from changing the replicas, so the cause is
+	// kubectl scale.
 	if set.Annotations[workload.KeepReplicasAnnotation] != "" {
 		return "kubectl scale", true
 	}
@@ -210,15 +218,16 @@ func (d DesiredCount) Advice(n *v1alpha1.ValidatorNetwork) remedy.Advice {
 	if op := operationThatSetCount(n, d.Count); op != nil && op.User != "" {
 		origin = fmt.Sprintf(" since %s's %s", op.User, op.Type)
 	}
-	return remedy.New("%s specifies %d validators, but the desired count is %d%s; to keep %d, set that count in the manifest or remove the field; to change to %d: %s",
+	return remedy.New(
+		"%s specifies %d validators, but the desired count is %d%s; to keep %d, set that count in the manifest or remove the field; to change to %d: %s",
 		manifest.By, manifest.Validators, d.Count, origin, d.Count, manifest.Validators, remedy.Scale(manifest.Validators))
 }
 
 // ResolveDesiredCount decides how many validators the network should have. It uses the first of these that applies:
 //
 //  1. spec.wanted, if a user, an autoscaler or a run has changed it.
-//  2. spec.validators, if a user or a run of another Rollcall version has changed it, or a manifest
-//     that specified a different count before.
+//  2. spec.validators, if a user or a run of another Rollcall version has changed it. A change by a manifest
+//     counts too, if that manifest specified a different count before.
 //  3. The count of the last accepted plan.
 func ResolveDesiredCount(n *v1alpha1.ValidatorNetwork, inputs CountInputs) DesiredCount {
 	desired := DesiredCount{Count: lastAcceptedCount(n, inputs)}
@@ -227,7 +236,7 @@ func ResolveDesiredCount(n *v1alpha1.ValidatorNetwork, inputs CountInputs) Desir
 		writers := fieldmanager.Writers(n.ManagedFields, "spec", "wanted")
 		i := slices.IndexFunc(writers, func(other fieldmanager.Writer) bool { return other.Kind != fieldmanager.KindManifest })
 		switch {
-		case i < 0 && len(writers) > 0:
+		case i < 0 && len(writers) > 0: // only manifests have written the field
 			desired.IgnoredManager = writers[0].Name
 		case specified == acceptedCount:
 		case i >= 0:
@@ -244,7 +253,7 @@ func ResolveDesiredCount(n *v1alpha1.ValidatorNetwork, inputs CountInputs) Desir
 	if desired.ChangedBy == nil && specified != acceptedCount {
 		desired.ChangedBy = deliberateWriter(n, writers)
 	}
-	if desired.ChangedBy != nil && desired.Count == acceptedCount {
+	if desired.ChangedBy != nil && desired.Count == acceptedCount { // spec.validators was changed deliberately, and spec.wanted was not
 		desired.Count = specified
 		return desired
 	}
@@ -322,7 +331,8 @@ func OperationsNewestFirst(n *v1alpha1.ValidatorNetwork) (ops []v1alpha1.Operati
 }
 
 // LatestManifestSpecifies reports whether the most recently applied manifest specifies the given number of validators.
-// If Rollcall withdrew that count, the manifest would make it the desired count again.
+// If so, it is pointless for Rollcall to revert that count after a failed operation, because the manifest would make it
+// the desired count again.
 func LatestManifestSpecifies(n *v1alpha1.ValidatorNetwork, validators int32) bool {
 	i := slices.IndexFunc(n.Status.Manifests, func(m v1alpha1.ManifestNumbers) bool { return m.By != fieldManager })
 	return i >= 0 && n.Status.Manifests[i].Validators == validators

@@ -69,7 +69,7 @@ type MembershipEdit struct {
 	Retired []string `json:"retired"`
 }
 
-// Apply makes the edit in a copy of the network that is held in memory.
+// Apply makes the edit in n, in memory only. It writes nothing to the cluster.
 func (r MembershipEdit) Apply(n *v1alpha1.ValidatorNetwork) {
 	// The list must not be nil, because an absent spec.retired falls back to status.retired.
 	n.Spec.Wanted, n.Spec.Retired = r.Wanted, append([]string{}, r.Retired...)
@@ -104,13 +104,15 @@ func (s *Store) EditMembership(ctx context.Context, decide func(*v1alpha1.Valida
 	})
 }
 
-// FreezeOrdinals makes later updates present status.roster with the ordinals that the validators have in n. A step
-// identifies validators by their index in the spec.workload.names that it read. Without FreezeOrdinals, an edit of that
-// list during the step would make it write one validator's state into another's entry. The same applies to
-// spec.workload.nodes and spec.workload.followers.
+// FreezeOrdinals saves the ordinals that the validators have in n. Later updates through this store see status.roster
+// with those ordinals. A step of an operation identifies validators by their index in the spec.workload.names that it
+// read. Without FreezeOrdinals, an edit of that list during the step would make the step write one validator's state
+// into another's entry. The same applies to spec.workload.nodes and spec.workload.followers.
 func (s *Store) FreezeOrdinals(n *v1alpha1.ValidatorNetwork) {
 	workloadSpec := n.Spec.Workload
-	snapshot := ordinalSnapshot{specNames: slices.Clone(workloadSpec.Names), nodes: slices.Clone(workloadSpec.Nodes), followers: slices.Clone(workloadSpec.Followers)}
+	snapshot := ordinalSnapshot{
+		specNames: slices.Clone(workloadSpec.Names), nodes: slices.Clone(workloadSpec.Nodes), followers: slices.Clone(workloadSpec.Followers),
+	}
 	for _, entry := range n.Status.Roster {
 		if len(snapshot.specNames) > 0 && int(entry.Ordinal) >= len(snapshot.specNames) {
 			snapshot.rosterOnlyNames = append(snapshot.rosterOnlyNames, entry.Name)
@@ -140,6 +142,7 @@ type ordinalSnapshot struct {
 
 // differsFrom reports whether an edit may have changed the ordinals.
 func (o ordinalSnapshot) differsFrom(spec v1alpha1.WorkloadSpec) bool {
+	// A switch between named validators and one shared StatefulSet leaves no way to map the old ordinals to the new.
 	if (len(o.specNames) == 0) != (len(spec.Names) == 0) {
 		return false
 	}
@@ -172,7 +175,7 @@ func (s *Store) updateWithFrozenOrdinals(
 	updated, err := s.update(ctx, token, scope, func(n *v1alpha1.ValidatorNetwork) bool {
 		reordered := s.WithFrozenOrdinals(n)
 		changed := mutate(reordered)
-		if reordered != n {
+		if reordered != n { // convert back to the current ordinals before the write
 			ordinalSnapshot{specNames: n.Spec.Workload.Names, nodes: n.Spec.Workload.Nodes, followers: n.Spec.Workload.Followers}.apply(reordered)
 			*n = *reordered
 		}

@@ -30,7 +30,7 @@ func (r *mergedNetwork) existingCopies() (all []*replica) {
 // merge fills r from its replicas, at least one of which must have the network.
 func (r *mergedNetwork) merge(upgrades []SchemaUpgrade) (err error) {
 	copies := r.existingCopies()
-	local := copies[0] // events and generations refer to this copy
+	local := copies[0] // this copy provides the metadata, such as the UID for events and the generation
 	if r.localReplica.network != nil {
 		local = &r.localReplica
 	}
@@ -43,13 +43,16 @@ func (r *mergedNetwork) merge(upgrades []SchemaUpgrade) (err error) {
 		"spec":       spec,
 	}
 	if status := objectField(r.newestStatusCopies[0].stored, "status"); status != nil {
+		// The status has observed the merged spec only if no copy has a new edit, and every copy with the newest status
+		// has observed its own generation.
 		edited := slices.ContainsFunc(copies, r.hasEdit)
 		r.document["status"] = mapObservedGenerations(status, func(condition string, _ int64) int64 {
 			outdated := func(c *replica) bool { return !c.hasObservedGeneration(condition) }
 			return generationIf(!edited && !slices.ContainsFunc(r.newestStatusCopies, outdated), local.network.Generation)
 		})
 	}
-	// Renumber status.roster, because spec.workload.names may come from another copy than the status.
+	// The schema upgrades also renumber status.roster to match spec.workload.names. That is needed here, because the
+	// names and the status can come from different copies.
 	r.document = applySchemaUpgrades(r.document, upgrades)
 	if r.network, err = fromUnstructured(&unstructured.Unstructured{Object: r.document}); err != nil {
 		return err
@@ -63,7 +66,8 @@ func (r *mergedNetwork) merge(upgrades []SchemaUpgrade) (err error) {
 	return nil
 }
 
-// managedFields adds the cluster to each manager's name, because the same tool may apply another file there.
+// managedFields returns the copy's managedFields, with the cluster appended to each manager's name. The same tool can
+// apply a different manifest in each cluster, so it counts as a separate manager in each.
 func (r *replica) managedFields() []metav1.ManagedFieldsEntry {
 	fields := slices.Clone(r.network.ManagedFields)
 	for i := range fields {
@@ -98,8 +102,9 @@ func filterCopies(copies []*replica, keep func(*replica) bool) []*replica {
 	return slices.DeleteFunc(slices.Clone(copies), func(c *replica) bool { return !keep(c) })
 }
 
-// largestEqualGroup returns the largest group of equal copies. Two writers can use the same version number, but only
-// one of them reaches a majority. If the groups are equally large, the group that wrote the field last wins.
+// largestEqualGroup returns the largest group of equal copies. Copies with the same version number can differ, because
+// two writers can use that number concurrently. Only one of the writers reaches a majority. If the groups are equally
+// large, the group that wrote the field last wins.
 func largestEqualGroup(copies []*replica, field string, equal func(a, b *replica) bool) []*replica {
 	copiesEqualTo := func(a *replica) []*replica {
 		return filterCopies(copies, func(b *replica) bool { return a == b || equal(a, b) })
@@ -155,8 +160,8 @@ func equalJSON(a, b any) bool {
 	return a == b
 }
 
-// mergeSpec takes each section of the spec from the copy with its highest version. Among those copies, it
-// prefers one in which a user has edited the section.
+// mergeSpec takes each section of the spec from a copy that has the highest version of that section. Among such copies,
+// it prefers a copy in which a user has edited the section.
 func (r *mergedNetwork) mergeSpec(copies []*replica) document {
 	spec, names := document{}, map[string]bool{membershipSection: true}
 	byToken := func(c *replica) []int64 { return []int64{c.network.Spec.Token} }
@@ -182,7 +187,7 @@ func (r *mergedNetwork) mergeSpec(copies []*replica) document {
 		maps.Copy(spec, newest[0].sections[name].fields)
 	}
 	if source := r.sectionSources["clusters"]; source == nil || source.listGeneration() < r.clusterListSource.listGeneration() {
-		// Use the list of clusters from which a majority was read.
+		// Use the newest list of member clusters, because the read has counted its majority against that list.
 		maps.Copy(spec, r.clusterListSource.sections["clusters"].fields)
 	}
 	if count := r.countSource.network.Spec.Validators; count > 0 {
@@ -226,7 +231,12 @@ func (r *mergedNetwork) pickCountSource(copies []*replica) *replica {
 		n.ManagedFields, n.Status = c.managedFields(), r.newestStatusCopies[0].network.Status
 		n.Status.Manifests = slices.Clone(n.Status.Manifests)
 		desired := ResolveDesiredCount(&n, CountInputs{})
-		return []int64{boolScore(desired.ChangedBy != nil), boolScore(RecordManifestCounts(&n)), boolScore(desired.OverriddenManifest != nil), c.writtenAt("validators", excludeRunWrites)}
+		return []int64{
+			boolScore(desired.ChangedBy != nil),
+			boolScore(RecordManifestCounts(&n)),
+			boolScore(desired.OverriddenManifest != nil),
+			c.writtenAt("validators", excludeRunWrites),
+		}
 	})[0]
 }
 

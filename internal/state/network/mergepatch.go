@@ -32,7 +32,8 @@ func specAndStatusPatch(raw document, old, changed *v1alpha1.ValidatorNetwork) (
 	return patch, nil
 }
 
-// mergePatch returns the RFC 7386 patch between two objects. It shares values with after.
+// mergePatch returns the RFC 7386 patch between two objects. The patch is not a deep copy: it shares maps and slices
+// with the argument after.
 func mergePatch(before, after document) document {
 	patch := document{}
 	for key, value := range after {
@@ -54,8 +55,8 @@ func mergePatch(before, after document) document {
 	return patch
 }
 
-// applyMergePatch returns an object with an RFC 7386 patch applied. It changes neither argument, and shares
-// values with both.
+// applyMergePatch returns an object with an RFC 7386 patch applied. It changes neither argument, but the result shares
+// nested maps and slices with both.
 func applyMergePatch(object, patch document) document {
 	result := document{}
 	maps.Copy(result, object)
@@ -92,8 +93,8 @@ func keepUnknownInLists(patch, raw, known map[string]any) {
 	}
 }
 
-// keepUnknownInEntry finds a list entry in the old list, and copies its unknown fields. raw and known are the old
-// list with and without unknown fields.
+// keepUnknownInEntry looks up the previous version of entry in the old list, and copies that version's unknown fields
+// into entry. raw and known are the old list with and without unknown fields.
 func keepUnknownInEntry(entry any, raw, known []any) {
 	newEntry, ok := entry.(map[string]any)
 	if !ok || len(raw) != len(known) {

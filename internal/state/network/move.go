@@ -8,7 +8,8 @@ import (
 )
 
 // ClusterMoveOf returns the status record of a validator's unfinished move to another Kubernetes cluster of the
-// network; nil if the validator is not moving. The result is a copy. ordinal is the validator's index in the network.
+// network; nil if the validator is not moving. The record is a Transition, the type that describes any pod restart in
+// progress. The result is a copy. ordinal is the validator's index in the network.
 func ClusterMoveOf(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.Transition {
 	if transition := TransitionOf(n, ordinal); transition != nil && transition.ToCluster != "" {
 		return transition

@@ -5,8 +5,8 @@
 // write is a compare-and-swap that carries the fencing token of that lock, and a stale token fails
 // with fault.LockLost.
 //
-// A network that spans several Kubernetes clusters (its member clusters) has a copy in each. Reads
-// and writes then require a majority, and outdated copies are updated and logged.
+// A network that spans several Kubernetes clusters (its member clusters) has a copy in each. Reads and writes then
+// require a majority, and the store updates outdated copies and logs that it did.
 //
 // The stored status can be outdated: the chain is the source of truth, and a run resumes from the
 // chain's state.
@@ -42,7 +42,7 @@ import (
 
 const resource = "validatornetworks.rollcall.dev"
 
-// conflictRetries bounds how often a write that lost a race is tried again.
+// conflictRetries limits how many times a write that lost a race is tried again.
 const conflictRetries = 8
 
 // fieldManager is the field manager of Rollcall's writes.
@@ -57,11 +57,12 @@ type Store struct {
 	frozenOrdinals atomic.Pointer[ordinalSnapshot] // see FreezeOrdinals
 	decoded        sync.Map                        // the last response of each cluster; see decode
 
-	cluster string
-	members func() (map[string]*kube.Clients, error)
+	// The next three fields are set by EnableReplication.
+	cluster string                                   // the name of this process's cluster
+	members func() (map[string]*kube.Clients, error) // returns the clients of the member clusters
 	log     *slog.Logger
 
-	localNameVerified atomic.Bool                   // checkLocalClusterName has confirmed that cluster names this process's cluster
+	localNameVerified atomic.Bool                   // checkLocalClusterName has confirmed that the field cluster is correct
 	cache             *atomic.Pointer[cachedCopies] // the members' latest responses; see cache.go
 	cacheEnabled      bool                          // see ShareCacheWith
 	slowClusters      laggard.Set
@@ -151,7 +152,8 @@ var ErrNoNetwork = errors.New("there is no ValidatorNetwork")
 // ErrNotFound is wrapped by errors about a named ValidatorNetwork that does not exist.
 var ErrNotFound = errors.New("does not exist")
 
-// fencedCode starts the message of the CRD's fencing rules in every release.
+// fencedCode identifies a write that was rejected for its outdated fencing token. In every release, the messages of the
+// CRD's validation rules for the token begin with it.
 const fencedCode = "fenced:"
 
 // isNamedObjectNotFound distinguishes a missing object from a missing CRD.
@@ -267,9 +269,10 @@ func (s *Store) SetMembership(ctx context.Context, token int64, members Membersh
 	return s.updateWithFrozenOrdinals(ctx, token, statusAndSpec, func(n *v1alpha1.ValidatorNetwork) bool { return applyMembership(n, token, members) })
 }
 
-// SetMembershipForRepair is SetMembership for a repair that reconcile has started. running is the number of running
-// validators. Reconcile chose the repair's count some seconds earlier, so the repair is refused if it would overwrite a
-// later edit of the count.
+// SetMembershipForRepair is SetMembership for a repair: an operation that the periodic reconciliation has started by
+// itself. running is the number of running validators. The reconciliation chose the repair's validator count some
+// seconds earlier, and a user might have edited the desired count since. The repair is refused if it would overwrite
+// such an edit.
 func (s *Store) SetMembershipForRepair(ctx context.Context, token int64, members Membership, running int) (*v1alpha1.ValidatorNetwork, error) {
 	var outdatedErr error
 	n, err := s.updateWithFrozenOrdinals(ctx, token, statusAndSpec, func(n *v1alpha1.ValidatorNetwork) bool {
@@ -281,8 +284,8 @@ func (s *Store) SetMembershipForRepair(ctx context.Context, token int64, members
 
 func checkRepairCountCurrent(n *v1alpha1.ValidatorNetwork, count, running int) error {
 	desired := ResolveDesiredCount(n, CountInputs{})
-	adoptsRunning := desired.ChangedBy == nil && count == running
-	if adoptsRunning || n.Status.Wanted == 0 || count == int(desired.Count) {
+	keepsRunningCount := desired.ChangedBy == nil && count == running
+	if keepsRunningCount || n.Status.Wanted == 0 || count == int(desired.Count) {
 		return nil
 	}
 	return fault.New(fault.Refused, "the count was edited after the repair to %d validators began", count).
@@ -305,8 +308,9 @@ func applyMembership(n *v1alpha1.ValidatorNetwork, token int64, members Membersh
 	if len(n.Status.Manifests) == 0 || n.Status.Manifests[0].By != fieldManager || n.Status.Manifests[0].Validators != validators {
 		addRollcallCount(&n.Status.Manifests, validators)
 	}
-	// Also set spec.validators, for clients that read the count there. Store.writeReplica then gives up the field's
-	// ownership, so that manifests can still set it.
+	// The desired count is stored in spec.wanted, and status.wanted records that a run has accepted it. Also set
+	// spec.validators, for clients that read the count there. Store.writeReplica then removes Rollcall from that
+	// field's managers in managedFields, so that manifests can still set it without a conflict.
 	n.Spec.Wanted, n.Status.Wanted, n.Spec.Validators, n.Spec.Token = validators, validators, validators, token
 	if reflect.DeepEqual(before, n) {
 		return false
@@ -333,7 +337,7 @@ func (s *Store) UpdateStatusAndCount(
 }
 
 // syncDesiredCount writes the desired validator count to spec.wanted and status.wanted, and records the manifests'
-// counts. It does nothing if a run must first accept the count.
+// counts. It does nothing if the count is a new request, which a run must first accept by planning an operation for it.
 func syncDesiredCount(n *v1alpha1.ValidatorNetwork, inputs CountInputs) (changed bool) {
 	desired := ResolveDesiredCount(n, inputs)
 	if desired.Count == 0 || desired.ChangedBy != nil && desired.Count != inputs.RunningValidators {
@@ -342,6 +346,7 @@ func syncDesiredCount(n *v1alpha1.ValidatorNetwork, inputs CountInputs) (changed
 	if n.Status.Wanted == 0 && inputs.RunningValidators > 0 && inputs.RunningValidators != desired.Count {
 		return false // the user may have intended the running count; the first run decides
 	}
+	// If Rollcall or a manual edit is a field manager of spec.validators, a server-side apply of a manifest would conflict.
 	_, owned := fieldmanager.ReleaseField(n.ManagedFields, "spec", "validators")
 	manifestsChanged := RecordManifestCounts(n)
 	mustReleaseOwnership := owned && n.Spec.Validators == desired.Count // see releaseCountOwnership
@@ -385,10 +390,11 @@ func (s *Store) readAndUpdate(
 		switch {
 		case mutate(changed):
 			updated, err = s.write(ctx, current, changed, scope)
-		case current.isDurable():
+		case current.isDurable(): // nothing to write, and a majority of the clusters has this state
 			updated = current.network
-		// Nothing changed, but the caller relies on a state that a majority of the clusters may not have yet.
 		default:
+			// mutate changed nothing, but a majority of the clusters might not have this state yet. The caller relies on
+			// the state, so write it to them.
 			updated, err = s.replicate(ctx, current, current.document)
 		}
 		return err

@@ -19,8 +19,8 @@ type Fault struct {
 	RefuseConnection bool
 	// Hang blocks the request until its context ends, and never sends it.
 	Hang bool
-	// RequestDelay passes before the request is sent, and ResponseDelay after the server has executed it. A request
-	// whose context ends during RequestDelay is not sent.
+	// RequestDelay is a wait before the request is sent. ResponseDelay is a wait after the server has executed it. A
+	// request whose context ends during RequestDelay is not sent.
 	RequestDelay, ResponseDelay time.Duration
 	// DropResponse executes the request and drops the response.
 	DropResponse bool
@@ -111,7 +111,8 @@ func (n *FaultyTransport) injectFault(r *http.Request, injected *Fault) (*http.R
 	return n.next.RoundTrip(r)
 }
 
-// detachedRequestTimeout bounds a request that its client has cancelled.
+// detachedRequestTimeout limits a request that ignores its client's cancellation, so that the request cannot hang
+// forever.
 const detachedRequestTimeout = 20 * time.Second
 
 // cancelOnCloseBody frees the context of its request when it is closed.
@@ -158,7 +159,7 @@ func IsWatch(r *http.Request) bool { return r.URL.Query().Get("watch") != "" }
 // IsWrite reports whether the request changes something.
 func IsWrite(r *http.Request) bool { return r.Method != http.MethodGet }
 
-// FailNext limits a fault to the next n requests that match.
+// FailNext limits a fault to the next count requests that match.
 func FailNext(count int, match func(*http.Request) bool, f Fault) Rule {
 	var remaining atomic.Int64
 	remaining.Store(int64(count))
