@@ -19,8 +19,8 @@ func ErrorAdvice(err error) remedy.Advice {
 
 // CompleteAdvice rewrites the commands in the advice of err so that a user can run them as printed. It adds the flags
 // by which the user has accepted a risk for this run, such as --allow-pause. It also replaces "run the command again"
-// with the actual command, because a user has never typed the command of an automatic repair, or of the operation that
-// "tx submit" starts.
+// with the actual command, because the user does not always know it: nobody has typed the command of an automatic
+// repair, or of the operation that "tx submit" starts.
 func (s *Session) CompleteAdvice(err error) error {
 	if err == nil {
 		return nil
@@ -46,8 +46,8 @@ func (s *Session) expandCommand(suggested remedy.Command) remedy.Advice {
 	return suggested.Advice()
 }
 
-// consentFlags holds the flags by which a user accepts a risk. The advice of every step repeats them, but only some
-// steps have them in their configuration, so they are loaded separately.
+// consentFlags holds the flags by which a user accepts a risk. Every step must repeat these flags in the commands that
+// it suggests. Only some steps have them in their own configuration, so they are loaded separately.
 type consentFlags struct {
 	NoRollback         bool `split_words:"true"`
 	AbandonDelegations bool `split_words:"true"`
@@ -63,8 +63,9 @@ func (s *Session) runCommand() remedy.Command {
 	result := remedy.On(string(s.Common.Operation), s.Common.Names...).WithParameter(operation.ParamValidators, s.Common.Wanted).
 		WithParameter(operation.ParamAllowPause, s.MayPauseChain()).WithParameter(operation.ParamNoRollback, flags.NoRollback).
 		WithParameter(operation.ParamAbandonDelegations, flags.AbandonDelegations).WithParameter(operation.ParamKeepOld, flags.KeepOld)
-	// When a run resumes a rolling restart, the original flags are only in the recorded plan. A run that a user
-	// requests anew also inherits that plan, but must not inherit the accepted risk.
+	// When a run resumes a rolling restart, the original flags are only in the recorded plan. A new run that a user
+	// starts inherits that plan too, but its flags are not taken from the plan, because this user has not accepted the
+	// risk.
 	if s.Common.Resume && s.LockHold != nil && s.Network != nil {
 		result = result.WithParameter(operation.ParamNoRollback, plan.IsUnfinishedNoRollbackRoll(s.Network.Status.LastOperation))
 	}

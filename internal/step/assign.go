@@ -14,7 +14,7 @@ import (
 )
 
 // LoadFromParameters fills config, a pointer to a step's configuration, from a run's parameters and the fields'
-// defaults. A step that runs in the kubectl plugin uses it in place of LoadFromEnvironment.
+// defaults. A step that runs in the kubectl plugin uses this function in place of LoadFromEnvironment.
 func LoadFromParameters(config any, parameters operation.Values) error {
 	variables := map[string]string{}
 	for name, value := range parameters {
@@ -41,7 +41,7 @@ func setField(fieldValue reflect.Value, text string) error {
 		return err
 	}
 	switch field := fieldValue.Addr().Interface().(type) {
-	case encoding.TextUnmarshaler: // validateText has already set it
+	case encoding.TextUnmarshaler: // validateText has called UnmarshalText, which has set the field
 	case *string:
 		*field = text
 	case *bool:

@@ -11,7 +11,8 @@ import (
 )
 
 // checkInputs returns an error for an environment variable or a workflow parameter that the run would ignore, such as a
-// misspelled request for a dry run. Only the first step of a pod makes this check.
+// misspelled request for a dry run. If several steps share a pod, only the first makes this check. Cleanup steps skip
+// it, because they must work even after such an error.
 func (s *Session) checkInputs(ctx context.Context, requirements sessionRequirements) error {
 	checkedByEarlierStep := slices.Index(turnOrder(), s.Step) > 0
 	if requirements.cleanup || checkedByEarlierStep {

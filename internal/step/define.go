@@ -17,8 +17,8 @@ type Step interface {
 	Help(w io.Writer) error
 	// Run reads the configuration from the environment and runs the step.
 	Run(ctx context.Context, log *slog.Logger) (Result, error)
-	// In runs the step as part of a run that has started in this process. The run's common parameters
-	// override the environment.
+	// In executes the step inside the current process, as part of the run whose session is given. That session's Common
+	// replaces the values from the environment.
 	In(ctx context.Context, run *Session) (Result, error)
 }
 
@@ -50,7 +50,7 @@ type sessionLevel int
 
 const (
 	levelCluster      sessionLevel = iota // the Kubernetes clients exist
-	levelNetworkFound                     // the ValidatorNetwork is located
+	levelNetworkFound                     // the ValidatorNetwork's name is known, and Session.Store is set
 	levelNetworkRead                      // its spec is loaded, so the chain and the pods can be queried
 	levelLocked                           // the run holds the network's lock
 )
@@ -70,45 +70,45 @@ type sessionRequirements struct {
 type Option func(*sessionRequirements)
 
 // NeedsOnlyCluster is the option for a step that finds its network itself, or must work before a network exists.
-func NeedsOnlyCluster(n *sessionRequirements) { n.level = levelCluster }
+func NeedsOnlyCluster(r *sessionRequirements) { r.level = levelCluster }
 
 // ReadsNetworkWithoutLock is the option for a step that reads the network before the run holds the lock.
-func ReadsNetworkWithoutLock(n *sessionRequirements) { n.level = levelNetworkRead }
+func ReadsNetworkWithoutLock(r *sessionRequirements) { r.level = levelNetworkRead }
 
 // RequiresLock is the option for a step that requires the run's lock. A dry run skips the step and reports
 // dryRunMessage, such as "nothing is staked".
 func RequiresLock(dryRunMessage string) Option {
-	return func(n *sessionRequirements) { n.level, n.dryRunMessage = levelLocked, dryRunMessage }
+	return func(r *sessionRequirements) { r.level, r.dryRunMessage = levelLocked, dryRunMessage }
 }
 
 // SkipInDryRun is the option for a step that needs only the network's name. A dry run skips the step and reports
 // dryRunMessage.
 func SkipInDryRun(dryRunMessage string) Option {
-	return func(n *sessionRequirements) { n.dryRunMessage = dryRunMessage }
+	return func(r *sessionRequirements) { r.dryRunMessage = dryRunMessage }
 }
 
 // RequiresLockExceptInDryRun is the option for a step that requires the run's lock, except in a dry run, where it only
 // reads.
-func RequiresLockExceptInDryRun(n *sessionRequirements) { n.level, n.readsInDryRun = levelLocked, true }
+func RequiresLockExceptInDryRun(r *sessionRequirements) { r.level, r.readsInDryRun = levelLocked, true }
 
 // AllowStandalone is the option for a step that changes nothing, so that a user can also start it outside a run,
 // without the lock.
-func AllowStandalone(n *sessionRequirements) { n.runsStandalone = true }
+func AllowStandalone(r *sessionRequirements) { r.runsStandalone = true }
 
 // IgnoreUnknownInputs is the option for a cleanup step, which must work after a failure. The step ignores unknown
 // parameters and variables, which may have caused that failure.
-func IgnoreUnknownInputs(n *sessionRequirements) { n.cleanup = true }
+func IgnoreUnknownInputs(r *sessionRequirements) { r.cleanup = true }
 
 // WithoutDryRun is the option for a step that has no dry run, and therefore fails if a dry run is requested.
-func WithoutDryRun(n *sessionRequirements) { n.noDryRun = true }
+func WithoutDryRun(r *sessionRequirements) { r.noDryRun = true }
 
 // levelFor returns the level that a step needs with the given parameters. A step that only reads needs no lock.
-func (n sessionRequirements) levelFor(common Common) sessionLevel {
-	readOnly := (n.readsInDryRun && common.DryRun) || (n.runsStandalone && common.RunUID == "")
-	if n.level == levelLocked && readOnly {
+func (r sessionRequirements) levelFor(common Common) sessionLevel {
+	readOnly := (r.readsInDryRun && common.DryRun) || (r.runsStandalone && common.RunUID == "")
+	if r.level == levelLocked && readOnly {
 		return levelNetworkRead
 	}
-	return n.level
+	return r.level
 }
 
 // Name implements Step.
@@ -155,14 +155,15 @@ func (d Definition[C]) In(ctx context.Context, run *Session) (Result, error) {
 	return d.execute(ctx, session, config)
 }
 
-// stepWithOtherRules wraps a step so that it follows the rules of an operation other than the run's.
+// stepWithOtherRules is the result of WithRulesOf.
 type stepWithOtherRules struct {
 	Step
 	operation Operation
 }
 
-// WithRulesOf returns a step that follows the rules of op, although the run belongs to another operation. For example,
-// the operation replace runs steps with the rules of a scale-up, and then steps with the rules of a scale-down.
+// WithRulesOf returns a step that behaves as it would in the operation op, although the run belongs to another
+// operation. For example, the operation "replace" first runs steps as in a scale-up, and then steps as in a scale-down.
+// The step reads op from Session.EffectiveOperation.
 func WithRulesOf(op Operation, s Step) Step { return stepWithOtherRules{s, op} }
 
 // In implements Step.

@@ -29,7 +29,7 @@ func (s *Session) RecordEvent(ctx context.Context, eventType network.EventType, 
 // recordTimeout bounds the recording of a failure after the step's context ended.
 const recordTimeout = 8 * time.Second
 
-// censusTimeout bounds the census after a failure. It allows for one node that times out.
+// censusTimeout bounds the census after a failure. It is long enough for the request to one chain node to time out.
 const censusTimeout = 8 * time.Second
 
 // censusAfterFailure observes the pods and the chain again, so that the Ready condition is accurate after a failed run.
@@ -55,9 +55,10 @@ func (s *Session) censusAfterFailure(ctx context.Context, isFinal bool) *census.
 	return observed
 }
 
-// suspectedSecrets returns the validators whose Secrets may hold another key than the recorded key after this failure.
-// Their keys are read and recorded in status.roster, because the watcher (the Deployment that reconciles continuously)
-// reads only the Secrets that the status marks as suspicious.
+// suspectedSecrets returns the validators whose Secrets might, after this failure, hold a key that differs from the key
+// in status.roster. The caller reads those Secrets and records each mismatch in the status. The watcher (the Deployment
+// that reconciles continuously) would not notice a mismatch otherwise, because it reads a Secret only if the status
+// gives a reason to suspect it.
 func (s *Session) suspectedSecrets(observed *census.Census) roster.Ordinals {
 	if s.Step == "load-keys" {
 		return observed.Ordinals()
@@ -75,10 +76,10 @@ func (s *Session) failureMessage(ctx context.Context, err error) remedy.Advice {
 	message := ErrorAdvice(err)
 	// The Stalled condition must name a next step, even if the error has none.
 	switch {
-	case fault.Describe(err).Next != "":
+	case fault.Describe(err).Next != "": // the error already has advice
 	case errors.Is(ctx.Err(), context.Canceled):
 		message = remedy.New("stopped by a signal: %s; %s", message, remedy.RunAgainToResume)
-	case ctx.Err() != nil || message.HasCommandLine():
+	case ctx.Err() != nil || message.HasCommandLine(): // a deadline has passed, or the message already names a command
 	case fault.HasCode(err, fault.Transient):
 		message = remedy.New("%s; %s, or find the cause with: %s", message, remedy.RunAgainToResume, remedy.Doctor())
 	default:
@@ -90,8 +91,8 @@ func (s *Session) failureMessage(ctx context.Context, err error) remedy.Advice {
 	return message
 }
 
-// recordFailureBeforeLock records the failure of an automatic repair that does not hold the lock yet. The status is the
-// only place where a user would see it.
+// recordFailureBeforeLock records the failure of an automatic repair that does not hold the lock yet. No user watches
+// such a run, so the status is the only place where the failure would be seen.
 func (s *Session) recordFailureBeforeLock(ctx context.Context, err error) {
 	code := fault.CodeOf(err)
 	lockUnavailable := code == fault.LockBusy || code == fault.LockLost

@@ -9,7 +9,7 @@ import (
 )
 
 // WaitLimit is the timeout of a wait that depends on blocks. It expires once the chain has produced Blocks blocks and
-// at least MinDuration has elapsed. If the chain has stopped, or Blocks is 0, it expires after MinDuration.
+// at least MinDuration has elapsed. If the chain has stopped, or Blocks is 0, only MinDuration applies.
 type WaitLimit struct {
 	Blocks      int64
 	MinDuration time.Duration

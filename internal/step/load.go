@@ -17,11 +17,12 @@ import (
 )
 
 // LoadFromEnvironment fills config, a pointer to a step's configuration struct, from the environment. The error lists
-// every problem. Values may be secret, so the error quotes a value only if the UnmarshalText method of the field's type
-// does.
+// every problem. Values can be secret, so the error does not quote them. The exception is a field whose type has an
+// UnmarshalText method, which writes its own error.
 func LoadFromEnvironment(config any) error {
 	var errs []error
-	// envconfig.CheckDisallowed would refuse the variables of other steps in the same pod.
+	// Unknown variables are not rejected with envconfig.CheckDisallowed, because they can belong to other steps in the
+	// same pod.
 	visitFields(reflect.ValueOf(config).Elem(), func(field reflect.StructField, value reflect.Value) {
 		if err := loadField(field, value); err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", envKey(field), err))
@@ -37,8 +38,8 @@ func LoadFromEnvironment(config any) error {
 func loadField(field reflect.StructField, value reflect.Value) error {
 	prefix := EnvPrefix
 	switch text, isSet := os.LookupEnv(envKey(field)); {
-	// An empty variable counts as unset, except for the number of validators: there an
-	// empty workflow parameter is a mistake.
+	// An empty variable counts as unset, except for the number of validators. An empty number comes from a workflow
+	// parameter that was left empty by mistake, and must be rejected.
 	case text != "" || isSet && field.Type == reflect.TypeFor[ValidatorCount]():
 		if err := validateText(value, text); err != nil {
 			return err

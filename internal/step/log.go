@@ -16,7 +16,7 @@ import (
 // AlsoReturnedAttr marks a warning whose error the step also returns, so that the plugin prints that error only once.
 var AlsoReturnedAttr = slog.Bool("returned", true)
 
-// Warn logs a warning with its commands. args are attributes, as for slog.
+// Warn logs a warning together with the commands that it suggests. args are attributes, as for slog.
 func (s *Session) Warn(message remedy.Advice, args ...any) {
 	s.Log.With(RemediesAttr(message.Commands())).Warn(message.String(), args...)
 }
@@ -35,7 +35,8 @@ func ToleratedErrorAdvice(err error) remedy.Advice {
 	}))
 }
 
-// expandError logs an error in one line. Its commands go to a second attribute, such as errorRemedies.
+// expandError is the ReplaceAttr function of the steps' logger. It formats an attribute whose value is an error as one
+// line. If the error suggests commands, it adds them as a second attribute: "errorRemedies" for the attribute "error".
 func expandError(_ []string, attr slog.Attr) slog.Attr {
 	err, ok := attr.Value.Any().(error)
 	if !ok {
@@ -54,10 +55,11 @@ type quotedCommands struct {
 	commands []remedy.Command
 }
 
+// quotedKey is the context key for a *quotedCommands.
 type quotedKey struct{}
 
-// QuoteError formats an error as one line for a wait's progress message. The wait then also logs the commands that the
-// error suggests. ctx must be the context of the poll.
+// QuoteError formats an error as one line for the progress message of Session.Wait. It also passes the commands that
+// the error suggests to Wait, which logs them. For that, ctx must be the context that Wait gave to the poll function.
 func QuoteError(ctx context.Context, err error) string {
 	text := ErrorAdvice(err)
 	if collected, ok := ctx.Value(quotedKey{}).(*quotedCommands); ok {

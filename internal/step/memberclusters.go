@@ -35,8 +35,8 @@ func (s *Session) useMemberClusters(localCluster string, members map[string]*kub
 	}
 }
 
-// ReadAcrossClusters reads the local copy of the network, connects to the member clusters that it lists, and reads the network
-// from their majority. If that fails, it returns the local copy together with the error.
+// ReadAcrossClusters reads the local copy of the network, connects to the member clusters that it lists, and reads the
+// network again from a majority of those clusters. If that fails, it returns the local copy together with the error.
 func (s *Session) ReadAcrossClusters(ctx context.Context) (*v1alpha1.ValidatorNetwork, error) {
 	local, err := s.Store.Get(ctx)
 	if err != nil || !s.ConnectMemberClusters(ctx, local) {

@@ -47,8 +47,8 @@ func (s *Session) TakeCensus(ctx context.Context, options census.Options) (*cens
 	return s.Collector.TakeCensus(ctx, options)
 }
 
-// hasStake reports whether a validator outside the census has a stake. A name may be listed long before its Secret
-// exists, so a validator with missing or unusable keys counts as not staked.
+// hasStake reports whether a validator that the census does not include has a stake. A validator can be listed in the
+// spec long before its Secret exists, so a validator with missing or unusable keys counts as not staked.
 func (s *Session) hasStake(ctx context.Context, observed *census.Census, ordinal int) (bool, error) {
 	var identity chain.Identity
 	keysByOrdinal, err := s.ReadKeys(ctx, []int{ordinal})
@@ -72,6 +72,8 @@ func (s *Session) hasStake(ctx context.Context, observed *census.Census, ordinal
 // that a user has started without a planning step.
 func (s *Session) followsPlan(n *v1alpha1.ValidatorNetwork) bool {
 	op := n.Status.LastOperation
+	// Tests can disable the safety check "members-by-name", to show that an edit of the spec would then change which
+	// validators a run acts on.
 	if operation.Get(s.Common.Operation).Restarts || op == nil || op.Run.UID != s.Common.RunUID || control.Disabled("members-by-name") {
 		return false
 	}
@@ -79,6 +81,7 @@ func (s *Session) followsPlan(n *v1alpha1.ValidatorNetwork) bool {
 	if s.Common.Wanted > 0 {
 		count = int(s.Common.Wanted)
 	}
+	// status.members is from an earlier run if it has the wrong size, or still lists a validator that this run removes.
 	isRetiredByRun := func(name string) bool { return s.Common.retires() && slices.Contains(s.Common.Names, name) }
 	return len(n.Status.Members) == count && !slices.ContainsFunc(n.Status.Members, isRetiredByRun)
 }

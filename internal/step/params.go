@@ -14,6 +14,9 @@ import (
 
 // Common is the part of the configuration that every step has. A run is the Workflow, Job or Pod that executes the
 // steps of one operation.
+//
+// Drift is a difference between the desired and the observed state. The reconcile step detects drift, and starts a run
+// that corrects it, called a repair.
 type Common struct {
 	Network   string         `desc:"name of the ValidatorNetwork; optional if the namespace has exactly one"`
 	Namespace string         `desc:"namespace of the network; if empty, the namespace of the pod or of the kubeconfig"`
@@ -44,7 +47,7 @@ type Common struct {
 	ClustersKubeconfig string `split_words:"true" default:"/etc/rollcall/clusters/kubeconfig" desc:"kubeconfig with a context per member cluster; read only when the network has spec.clusters"`
 }
 
-// IsRepair reports whether the run repairs drift. Every step's exported Config has this method.
+// IsRepair reports whether the run repairs drift. Every step's Config type embeds Common, and so has this method.
 func (c Common) IsRepair() bool { return c.Repair }
 
 // Operation is the name of an operation, such as scale-up.
@@ -122,7 +125,8 @@ func (v *ValidatorCount) UnmarshalText(b []byte) error {
 
 var imageName = regexp.MustCompile(`^[a-zA-Z0-9[][-a-zA-Z0-9._/:@[\]]*$`)
 
-// CheckImage returns a fault.Config unless a text has only the characters of an image reference.
+// CheckImage returns an error with the code fault.Config if text has a character that is invalid in a container image
+// reference.
 func CheckImage(text string) error {
 	if imageName.MatchString(text) {
 		return nil

@@ -7,27 +7,29 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// PollResult is what one poll of a wait has found. The zero value continues the wait.
+// PollResult is the result of one call of a Poll function. A "wait" is a call of Session.Wait, which repeats the poll
+// until the result ends it. The zero value continues the wait.
 //
 // A poll also returns an error, for a request that has failed. A wait retries such an error if its code is
-// fault.Transient or fault.TimedOut, so a finding that must end the wait belongs in Failure.
+// fault.Transient or fault.TimedOut, so an error that must end the wait regardless of its code belongs in Failure.
 type PollResult struct {
 	Done bool
 	// WaitingFor is what is still missing, for the progress log.
 	WaitingFor string
-	// Obstacle is an obstacle that may be temporary. If the time runs out, the wait returns it instead of a timeout.
+	// Obstacle is a problem that might be temporary, so the wait continues. If the time runs out, the wait returns it
+	// instead of a timeout.
 	Obstacle error
-	// Failure ends the wait, which returns it whatever its code.
+	// Failure ends the wait immediately. The wait returns this error regardless of its code.
 	Failure error
-	// MadeProgress restarts the wait's timeout, for at most maxExtendedWait in total. It also counts if the poll
-	// returns an error.
+	// MadeProgress restarts the wait's timeout, until the wait has lasted for maxExtendedWait. It takes effect even if
+	// the poll also returns an error.
 	MadeProgress bool
 }
 
-// WithProgress returns the result with MadeProgress set, if what the wait is for has advanced.
-func (o PollResult) WithProgress(advanced bool) PollResult {
-	o.MadeProgress = o.MadeProgress || advanced
-	return o
+// WithProgress returns a copy of the result, with MadeProgress set if advanced is true.
+func (r PollResult) WithProgress(advanced bool) PollResult {
+	r.MadeProgress = r.MadeProgress || advanced
+	return r
 }
 
 // Poll checks once whether a wait is over.
@@ -56,7 +58,7 @@ func Waitingf(format string, args ...any) PollResult { return Waiting(fmt.Sprint
 func Failed(failure error) PollResult { return PollResult{Failure: failure} }
 
 // EndsWait reports whether the wait is over.
-func (o PollResult) EndsWait() bool { return o.Done || o.Failure != nil }
+func (r PollResult) EndsWait() bool { return r.Done || r.Failure != nil }
 
 // IsWaitTimeout reports whether err is the timeout of the wait with the given description, as opposed to a failure that
 // a poll has found.

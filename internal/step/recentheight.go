@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// recentHeightTTL is how long an observed height stays usable. On a slow chain, one block interval applies instead.
+// recentHeightTTL is how long an observed height stays usable. If the chain's block interval is longer, the height
+// stays usable for that interval.
 const recentHeightTTL = 3 * time.Second
 
 // recentHeight passes a recently observed height from one step to the next. If the next step finds a higher block, the
@@ -18,7 +19,7 @@ type recentHeight struct {
 	file string // read by the pod's next container; empty if the steps share a process
 }
 
-// heightObservation is the content of the file.
+// heightObservation is a height and the time at which it was seen. It is stored as JSON in recentHeight.file.
 type heightObservation struct {
 	Height     int64
 	ObservedAt time.Time     `json:"Told"` // when Height was the node's latest height
@@ -26,7 +27,7 @@ type heightObservation struct {
 }
 
 // loadRecentHeight reads the observation that an earlier step has written. It ignores a missing or incomplete file,
-// which only costs the wait for one block.
+// because the step then merely has to wait for one new block.
 func loadRecentHeight(file string) *recentHeight {
 	var last heightObservation
 	if raw, err := os.ReadFile(file); err != nil || json.Unmarshal(raw, &last) != nil {
@@ -43,7 +44,7 @@ func (r *recentHeight) record(height int64, observedAt time.Time, interval time.
 	defer r.mu.Unlock()
 	r.last = heightObservation{Height: height, ObservedAt: observedAt, ValidFor: max(recentHeightTTL, interval)}
 	if raw, err := json.Marshal(r.last); err == nil && r.file != "" {
-		_ = os.WriteFile(r.file, raw, 0o644) // a missing file only costs the next step the wait for one block
+		_ = os.WriteFile(r.file, raw, 0o644) // without the file, the next step merely waits for one new block
 	}
 }
 
@@ -54,7 +55,7 @@ func (r *recentHeight) heightIfFresh(now time.Time) int64 {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if age := now.Sub(r.last.ObservedAt); age < 0 || age > r.last.ValidFor { // a clock may be set back
+	if age := now.Sub(r.last.ObservedAt); age < 0 || age > r.last.ValidFor { // the age is negative if the clock was set back
 		return 0
 	}
 	return r.last.Height

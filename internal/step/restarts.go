@@ -11,8 +11,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// This file decides whether a run may restart pods. A repair is a run that corrects a difference between the desired
-// and the observed state (drift), usually started by reconcile without a user.
+// This file decides whether a run (one execution of an operation) is allowed to restart pods. A repair is a run that
+// corrects a difference between the desired and the observed state (drift), usually started by reconcile without a
+// user.
 
 // checkRestartsAllowed returns an error if the operation would restart a pod or change a key that Rollcall does not
 // control. A resumed run is exempt, because its remaining work has already passed this check.
@@ -28,8 +29,9 @@ func (s *Session) checkRestartsAllowed() (err error) {
 	}
 	if len(nodes) == 0 {
 		nodes = s.DesiredNodes()
-		// A rolling restart without names restarts only the pods with a new template. Those are not known yet, so its
-		// plan makes this check.
+		// A rolling restart without names restarts only the pods with a new template. Those pods are not known yet, so
+		// the check is left to the planning step. The exception is a network with only watch-only nodes, which Rollcall
+		// monitors but never restarts: it is refused below.
 		if op.SelectsPods && slices.ContainsFunc(nodes, func(ordinal int) bool { return !s.Layout.IsWatchOnly(ordinal) }) {
 			return nil
 		}
@@ -58,7 +60,7 @@ func (s *Session) RestartChecker(workloads *workload.NodeStates) restartcheck.Ch
 }
 
 // HasRunPermissions reports whether this process has the permissions of a run's service account. A dry run outside a
-// Job or a Workflow, as in the kubectl plugin, has the permissions of its user, who may only be allowed to read.
+// Job or a Workflow, as in the kubectl plugin, has the permissions of its user, who might have only read access.
 func (s *Session) HasRunPermissions() bool {
 	return !s.Common.DryRun || s.Common.RunKind == "Job" || s.Common.RunKind == "Workflow"
 }

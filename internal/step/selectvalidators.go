@@ -13,18 +13,19 @@ import (
 // This file determines which validators a run acts on. Validators have a fixed order, and a desired count of N selects
 // the first N that are not retired (removed by name). An ordinal is a validator's index in that order.
 
-// SelectValidators determines the validators that the network should have after this run, and sets Order and
-// DesiredValidators.
+// SelectValidators determines the validators that the network should have after this run, and sets s.Layout and
+// s.DesiredValidators.
 func (s *Session) SelectValidators(ctx context.Context, inputs network.CountInputs) error {
 	current, err := s.Workload.Layout(ctx)
 	if err != nil {
 		return err
 	}
-	validators := s.Common.Names
+	validatorNames := s.Common.Names
 	if operation.Get(s.Common.Operation).Restarts { // the names may include nodes that are not validators, such as sentries
-		validators = slices.DeleteFunc(slices.Clone(validators), func(name string) bool { return current.RequireNotAuxiliary(name) != nil })
+		validatorNames = slices.DeleteFunc(slices.Clone(validatorNames), func(name string) bool { return current.RequireNotAuxiliary(name) != nil })
 	}
-	afterRetiring, err := current.WithRetired(validators)
+	// WithRetired also rejects unknown names, so it is called even if the run retires no validator.
+	afterRetiring, err := current.WithRetired(validatorNames)
 	if err != nil {
 		return err
 	}
@@ -59,8 +60,8 @@ func (c Common) Arrives() bool {
 // retires reports whether the run retires the validators that it names.
 func (c Common) retires() bool { return operation.Get(c.Operation).Retires }
 
-// addArrivingValidator adds to DesiredValidators the validator whose key moves in from another network. That validator
-// must be the one that a count higher by one would add.
+// addArrivingValidator adds to DesiredValidators the validator whose key moves in from another network. The count then
+// rises by one, so that validator must be the next in the fixed order.
 func (s *Session) addArrivingValidator(count int) (err error) {
 	for _, name := range s.Common.Names {
 		ordinal, _ := s.Layout.Ordinal(name)
@@ -84,7 +85,8 @@ func (s *Session) addArrivingValidator(count int) (err error) {
 }
 
 // desiredCount returns the run's validator count: its parameter, or else the network's desired count when the run
-// began. beforeRetiring is the order before this run has retired any validator.
+// began. An operation that removes validators by name subtracts them from that count. beforeRetiring is the layout in
+// which this run has not retired any validator yet.
 func (s *Session) desiredCount(inputs network.CountInputs, beforeRetiring roster.Layout) int {
 	if s.Common.Wanted > 0 {
 		return int(s.Common.Wanted)

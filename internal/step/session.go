@@ -49,25 +49,26 @@ type Session struct {
 	ResolveMemberClusters MemberClusterResolver
 	// Out receives tables for users, such as the plan.
 	Out io.Writer
-	// Caller describes how the reader of Out calls Rollcall, so that printed commands get the right flags; zero in a
-	// pod.
+	// Caller describes how the user has invoked Rollcall, so that the commands printed to Out get the same flags, such
+	// as --context. It is zero in a pod.
 	Caller remedy.Caller
 	// DryRunEdit edits the network in memory when a dry run reads it; nil for none.
 	DryRunEdit func(*v1alpha1.ValidatorNetwork)
-	// MinToken is a lower bound for fencing tokens: a lock that this run acquires gets a higher token, even if the
-	// cluster has lost the earlier ones.
+	// MinToken is a lower bound for fencing tokens: a lock that this run acquires gets a token above MinToken, even if
+	// the cluster has lost its record of the earlier tokens.
 	MinToken int64
 	// TolerateUnreadableClusters lets a step that changes no workload continue without the member clusters that it cannot read.
 	TolerateUnreadableClusters bool
 
-	// Taker observes the pods and the chain. Its Clients are always set, and its other fields once the network is read.
+	// Collector observes the pods and the chain. Its Clients are always set, and its other fields once the network is
+	// read.
 	census.Collector
 	// DesiredValidators are the ordinals (indexes) of the desired validators. It is set once the network is read.
 	DesiredValidators roster.Ordinals
 	LockHold          *lock.Hold // nil while this run doesn't hold the lock
 
 	baseLog           *slog.Logger     // Log without this step's attributes
-	enclosingStore    *network.Store   // the store of the enclosing run in this process, or nil
+	enclosingStore    *network.Store   // the Store of the session that has started this step in-process, or nil
 	recentHeight      *recentHeight    // shared between steps; nil for a step that runs alone
 	printed           *printedOutput   // shared between steps; nil for a step that runs alone
 	rulesOverride     Operation        // see EffectiveOperation; empty for the run's own operation
@@ -136,7 +137,7 @@ func (s *Session) sessionForStep(step string) (*Session, error) {
 }
 
 // ForOperation returns a session for an operation that this process starts itself, such as an automatic repair. With
-// resume, the operation only finishes what another run has begun.
+// resume, the operation only finishes the work of an interrupted run.
 func (s *Session) ForOperation(op Operation, desiredCount int, reason string, resume bool) *Session {
 	derived := *s
 	derived.Common.Operation, derived.Common.Wanted, derived.Common.Reason = op, ValidatorCount(desiredCount), reason
@@ -189,7 +190,8 @@ func (s *Session) UseNetwork(n *v1alpha1.ValidatorNetwork) error {
 	for _, ordinal := range roster.LayoutOf(n).SortLocalFirst(s.Clients.Cluster, queryOrdinals(n, int(s.Common.Wanted))) {
 		endpoints = append(endpoints, census.Endpoint(n, ordinal))
 	}
-	// Witnesses are other nodes of the chain, which show whether it continues while the validators are unreachable.
+	// Witnesses are chain nodes other than the network's validators. They show whether the chain still produces blocks
+	// while the validators are unreachable.
 	witnesses, witnessEndpoints := census.WitnessesOf(n)
 	clientOptions := []comet.Option{comet.WithWitnesses(witnessEndpoints...), comet.WithFollowers(census.FollowerEndpoints(n)...)}
 	if s.RPCTransport != nil {
@@ -201,7 +203,8 @@ func (s *Session) UseNetwork(n *v1alpha1.ValidatorNetwork) error {
 	if err != nil {
 		return err
 	}
-	s.Network, s.Adapter, s.Workload, s.Layout = n, chainAdapter, workload.NewAllowingUnreadableFor(s.Clients, n, s.toleratesUnreadable), roster.LayoutOf(n)
+	s.Network, s.Adapter = n, chainAdapter
+	s.Workload, s.Layout = workload.NewAllowingUnreadableFor(s.Clients, n, s.toleratesUnreadable), roster.LayoutOf(n)
 	s.Witnesses = witnesses
 	if s.Store != nil {
 		s.Store.FreezeOrdinals(n)
@@ -212,9 +215,10 @@ func (s *Session) UseNetwork(n *v1alpha1.ValidatorNetwork) error {
 // queryOrdinals returns the indexes of the chain nodes that the adapter uses for general chain queries. A few are
 // enough for failover, because a query about a specific node names its own endpoint.
 //
-// Validators that were last seen signing come first. Next come the other validators with voting power, because after a
-// halt no validator was signing. The lowest indexes come only after those, because these validators may have been
-// removed.
+// Validators that were last seen signing come first. Next come the other validators with voting power, which matters
+// after a halt, when no validator was seen signing. The list is then filled with the lowest indexes, although those
+// validators might have been removed, and with the validators' redundant nodes. A few followers (non-validator nodes)
+// come last.
 func queryOrdinals(n *v1alpha1.ValidatorNetwork, desiredCount int) (ordinals []int) {
 	const maxEndpoints = 8
 	for _, entry := range n.Status.Roster {
@@ -257,8 +261,9 @@ func (s *Session) openAndRun(ctx context.Context, requirements sessionRequiremen
 	}
 	switch {
 	case err != nil || level < levelNetworkRead:
-		// Nothing to select: an error has occurred, or the step does not read the network.
-	// The steps that also execute in a dry run make the plan. All later steps act on the validators in that plan.
+		// Nothing to select: an error has occurred, or the step does not read the network. The steps with readsInDryRun
+		// are those that make the plan, so they select the validators from the spec. All later steps act on the
+		// validators in that plan.
 	case level == levelLocked && !requirements.readsInDryRun && s.followsPlan(s.Network):
 		err = s.selectAcceptedMembers(ctx)
 	default:
@@ -310,8 +315,9 @@ func (s *Session) attachLock(ctx context.Context) (_ context.Context, finishStep
 	}, nil
 }
 
-// EffectiveOperation returns the operation whose rules the step follows. For example, the steps of the operation
-// replace act first as a scale-up and then as a scale-down.
+// EffectiveOperation returns the operation that determines the step's behavior. It differs from the run's operation
+// only for a step that WithRulesOf has wrapped. For example, the steps of the operation "replace" act first as a
+// scale-up and then as a scale-down.
 func (s *Session) EffectiveOperation() Operation {
 	if s.rulesOverride != "" {
 		return s.rulesOverride
@@ -385,11 +391,12 @@ func (s *Session) highestToken(ctx context.Context, n *v1alpha1.ValidatorNetwork
 		}
 		return err
 	}, func() error {
-		claims, err := workload.FencingRecords(ctx, s.Clients, roster.LayoutOf(n))
-		for _, c := range claims {
-			inStatefulSets = max(inStatefulSets, c.Token)
+		records, err := workload.FencingRecords(ctx, s.Clients, roster.LayoutOf(n))
+		for _, record := range records {
+			inStatefulSets = max(inStatefulSets, record.Token)
 		}
-		// A run that may not read the StatefulSets, such as a restore, cannot change them either.
+		// A run without permission to read the StatefulSets, such as a restore, cannot change them either, so their
+		// tokens do not matter.
 		if apierrors.IsForbidden(err) {
 			return nil
 		}
@@ -411,7 +418,8 @@ func (s *Session) LogID(ordinal int) any {
 	return ordinal
 }
 
-// TxOrigin returns the metadata for this run's transactions for a validator. It logs each hash before the broadcast.
+// TxOrigin returns the metadata for this run's transactions for a validator. Its callback logs each transaction's hash
+// before the broadcast.
 func (s *Session) TxOrigin(ordinal int) chain.Origin {
 	return chain.Origin{Token: s.LockHold.Token(), Run: s.Common.RunUID, CheckLock: s.LockHold.Check, OnSending: func(hash string) {
 		s.Log.Info("sending a transaction for "+s.Layout.DisplayName(ordinal), "validator", s.LogID(ordinal), "tx", hash)

@@ -9,9 +9,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// AddRemoteSignerAdvice adds advice to a timeout error: check the remote signers of the validators that the step was
-// waiting for, which are given by their indexes. A chain node whose signer is not connected exits or does not sign. Any
-// other error is returned unchanged.
+// AddRemoteSignerAdvice adds to a timeout error the advice to check the remote signers, because a chain node whose
+// signer is not connected exits or does not sign. awaitedOrdinals are the indexes of the validators that the step was
+// waiting for. Any other error is returned unchanged.
 func (s *Session) AddRemoteSignerAdvice(err error, awaitedOrdinals []int) error {
 	if !fault.HasCode(err, fault.TimedOut) {
 		return err

@@ -10,8 +10,9 @@ import (
 )
 
 // stableAfter is how long a validator count must stay unchanged before it is believed to come from a GitOps tool's
-// manifest. Flux first takes ownership of a manually edited field, and then applies its manifest. In between, the
-// manual value seems to come from the manifest.
+// manifest. The delay is needed because Flux reverts a manual edit in two writes: it first becomes the field manager of
+// the edited field, and then applies its manifest. Between the two writes, the manual value seems to come from the
+// manifest.
 const stableAfter = 10 * time.Second
 
 // WaitForStableCount waits until no GitOps tool is in the middle of changing the validator count, and returns the network. If the

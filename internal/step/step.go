@@ -42,9 +42,10 @@ const EnvPrefix = "ROLLCALL"
 type Result struct {
 	Message string
 	Outputs map[string]string
-	// Commands are the commands in Message.
+	// Commands are the commands that Message suggests to the user, as structured data.
 	Commands []remedy.Command
-	// Proof is the summary of the verified result that argo get shows. It defaults to Message.
+	// Proof is one sentence that states what the step has verified. "argo get" shows it as the workflow's result. It
+	// defaults to Message.
 	Proof string
 }
 
@@ -53,8 +54,8 @@ func ResultWithAdvice(message remedy.Advice) Result {
 	return Result{Message: message.String(), Commands: message.Commands()}
 }
 
-// RemediesAttr returns a log attribute with the commands that the entry suggests. The kubectl plugin uses it to add the
-// user's flags, such as --context, to those commands.
+// RemediesAttr returns a log attribute with the commands that a log entry suggests to the user. The kubectl plugin uses
+// it to add the user's flags, such as --context, to those commands.
 func RemediesAttr(commands []remedy.Command) slog.Attr {
 	if len(commands) == 0 {
 		return slog.Attr{}
@@ -119,8 +120,9 @@ func reportAndExitCode(s Step, result Result, err error, logCopy spool.Dir) int 
 	}
 	if err != nil {
 		code := fault.CodeOf(err)
-		// The log has the error in one line, so an error of several lines is also printed as text. That is not needed
-		// if the termination message has the whole error, because the kubectl plugin prints that message.
+		// The JSON log flattens the error into one line, which is hard to read. An error of several lines is therefore
+		// also printed as plain text. That is not needed if the termination message has the whole error, because the
+		// kubectl plugin prints that message.
 		if text := err.Error(); strings.Contains(text, "\n") && !messageComplete {
 			fmt.Fprintln(textStream(), text)
 		}
@@ -157,8 +159,8 @@ func runAfterPreviousStep(ctx context.Context, name string, work func() (Result,
 	return result, err
 }
 
-// runRecovering turns a panic into fault.Unexpected. Go would exit with 2, which Jobs and workflows interpret as a
-// configuration error: nothing was changed, and a retry cannot help.
+// runRecovering turns a panic into fault.Unexpected. After an unrecovered panic, Go would exit with code 2, which Jobs
+// and workflows interpret as a configuration error: nothing was changed, and a retry cannot help.
 func runRecovering(ctx context.Context, s Step, log *slog.Logger) (result Result, err error) {
 	defer func() {
 		if cause := recover(); cause != nil {

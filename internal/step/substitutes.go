@@ -16,18 +16,19 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube"
 )
 
-// Substitutes replace the cluster, the chain and the environment variables of a session and of all steps that follow
-// it. The test simulator uses them to execute several operations in one process.
+// Substitutes replace the cluster, the chain and the environment variables of a session, and of every step that the
+// session starts. The test simulator uses them to execute several operations in one process.
 type Substitutes struct {
 	Clients *kube.Clients
-	// Adapter returns the chain adapter that queries the endpoints. Each endpoint belongs to the Kubernetes cluster
-	// that the network assigns to its chain node.
+	// Adapter returns the chain adapter that queries the endpoints. If the network spans several Kubernetes clusters,
+	// the function must look for each endpoint in the cluster in which the network places that chain node.
 	Adapter func(*v1alpha1.ValidatorNetwork, []chain.Endpoint) (chain.Adapter, error)
 	// Load fills the configuration of a step, in place of LoadFromEnvironment.
 	Load func(config any) error
 }
 
-// Open returns a session that uses the substitutes. Steps use config to create clients that Clients does not include.
+// Open returns a session that uses the substitutes. Steps use config to create any Kubernetes client that subs.Clients
+// does not include.
 func (subs *Substitutes) Open(step string, common Common, config *rest.Config, log *slog.Logger) *Session {
 	s := &Session{
 		restartCheckCache: &restartcheck.Cache{}, Step: step, Common: common, Config: config, Now: time.Now,

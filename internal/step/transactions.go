@@ -15,12 +15,13 @@ import (
 )
 
 // This file maintains status.transactions: the pending transactions that do not change the validator set, such as
-// governance proposals and votes. They are recorded so that a retry does not send them twice. They delay only a command
-// that would repeat them, unlike a validator's pending staking transaction in status.roster.
+// governance proposals and votes. They are recorded so that a retry does not send them twice. Only a command that would
+// send them again waits for their result. A validator's pending staking transaction is different: it is recorded in
+// status.roster, and also delays other commands.
 
 // SendRecordedTransactions calls send with a chain.Origin that records each transaction in the status before its
-// broadcast. send may use that value concurrently. The session must hold the lock. After a failure the records stay, so
-// that AwaitTransactions can wait for their results.
+// broadcast. send may use the Origin from several goroutines. The session must hold the lock. After a failure the
+// records stay, so that AwaitTransactions can wait for their results.
 func (s *Session) SendRecordedTransactions(ctx context.Context, kind v1alpha1.TxKind, send func(chain.Origin) error) error {
 	writeSlot := make(chan struct{}, 1) // concurrent writes of the status would conflict
 	origin := chain.Origin{Token: s.LockHold.Token(), Run: s.Common.RunUID, CheckLock: s.LockHold.Check}
@@ -36,8 +37,8 @@ func (s *Session) SendRecordedTransactions(ctx context.Context, kind v1alpha1.Tx
 	return nil
 }
 
-// forgetTransactions removes the records of one kind. It only logs a failure: a leftover record costs one query later,
-// whereas a failed step could leave a proposal without its votes.
+// forgetTransactions removes the records of one kind. A failure is only logged. A leftover record merely costs one
+// query later, whereas failing the step could leave a governance proposal without its votes.
 func (s *Session) forgetTransactions(ctx context.Context, kind v1alpha1.TxKind) {
 	if _, err := s.Store.UpdateStatus(ctx, s.LockHold.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
 		before := len(n.Status.Transactions)
@@ -66,10 +67,11 @@ func (s *Session) recordTransaction(ctx context.Context, tx v1alpha1.InFlightTx)
 }
 
 // AwaitTransactions waits until each recorded transaction of a kind is included or has expired. The chain's state at
-// the returned height reflects all of them. The session must hold the lock.
+// the returned height reflects all of them; the height is 0 if none was recorded. The session must hold the lock.
 func (s *Session) AwaitTransactions(ctx context.Context, kind v1alpha1.TxKind) (height int64, _ error) {
-	const extraBlocks = 10
+	const extraBlocks = 10 // how long to keep waiting after the transaction should have expired
 	for _, stored := range s.Network.Status.Transactions {
+		// Tests can disable the safety check "record-transactions", to show that a retry would then send a duplicate.
 		if stored.Kind != kind || control.Disabled("record-transactions") {
 			continue
 		}

@@ -19,8 +19,8 @@ import (
 // lists their steps in execution order. Each step waits for the previous step, and is skipped unless that step has
 // succeeded.
 //
-// A step locks its own state file in ROLLCALL_OUT for the life of its process, so the next step continues as soon as
-// that process ends, even if it is killed.
+// A step locks its own state file in ROLLCALL_OUT for the life of its process, and the next step waits for that lock.
+// The next step therefore continues as soon as the process ends, even if the process is killed.
 //
 // Argo's container dependencies are not used, for two reasons. Argo checks them only once a second. Argo also marks
 // skipped steps as failed, and then reports the alphabetically first of them instead of the step that really failed.
@@ -30,12 +30,11 @@ const turnPollInterval = 20 * time.Millisecond
 
 // The states of a step's file.
 const (
-	turnWaiting = "waiting"
-	turnWorking = "working"
-	turnDone    = "done"
-	turnFailed  = "failed"
-	// turnInterrupted is a failure that a retry of the pod may overcome.
-	turnInterrupted = "interrupted"
+	turnWaiting     = "waiting"     // the step waits for the previous step
+	turnWorking     = "working"     // the step is running
+	turnDone        = "done"        // the step has succeeded
+	turnFailed      = "failed"      // the step, or an earlier step, has failed, and a retry would not help
+	turnInterrupted = "interrupted" // the step has failed, but a retry of the pod might succeed
 )
 
 // turn is a step's position in the order of its pod. It is nil for a step that runs alone.
@@ -64,7 +63,7 @@ func takeTurn(name string) (*turn, error) {
 	if err != nil {
 		return nil, fault.Wrap(err, "cannot coordinate with the pod's other steps")
 	}
-	// This may block briefly, while the next step checks whether this step has started.
+	// This can block briefly, while the next step checks whether this step has started.
 	if err := filelock.Lock(f, filelock.Exclusive); err != nil {
 		return nil, errors.Join(fmt.Errorf("lock %s: %w", f.Name(), err), f.Close())
 	}
@@ -84,8 +83,9 @@ func (t *turn) writeState(state string) error {
 	return err
 }
 
-// await waits until the previous step has ended. skipReason is set if that step did not succeed. A signal is an error
-// and not a skip: the previous step may have succeeded, and the incomplete run would then seem successful.
+// await waits until the previous step has ended. skipReason is set if that step did not succeed. If a signal ends the
+// wait, await returns an error instead of a skipReason. A skipped step exits successfully, so if the previous step
+// succeeded too, the incomplete run would seem successful.
 func (t *turn) await(ctx context.Context) (skipReason string, err error) {
 	if t == nil {
 		return "", nil

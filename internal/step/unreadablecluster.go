@@ -14,7 +14,7 @@ import (
 // The validators of a network can run in several Kubernetes clusters. This file decides when a step continues although
 // one of those clusters cannot be read. By default the step fails. An ordinal is a chain node's index in the network.
 
-// toleratesUnreadable reports whether the step may continue although a chain node's workload cannot be read.
+// toleratesUnreadable reports whether the step is allowed to continue although a chain node's workload cannot be read.
 func (s *Session) toleratesUnreadable(ordinal int) bool {
 	if s.requiredNodes != nil {
 		return !s.requiredNodes.Has(ordinal)
@@ -28,8 +28,8 @@ func (s *Session) toleratesUnreadable(ordinal int) bool {
 	return s.TolerateUnreadableClusters || s.continuesMove() || op.WaitsForHeight || s.Layout.IsRetired(s.Layout.ValidatorOf(ordinal))
 }
 
-// continuesMove reports whether the run names a validator that is moving to another cluster. That validator may be
-// missing blocks until the move ends, so the run must not wait for an unrelated cluster.
+// continuesMove reports whether the run acts on a validator that is already moving to another cluster. That validator
+// might be missing blocks until the move ends, so the run must not wait for an unrelated cluster.
 func (s *Session) continuesMove() bool {
 	return operation.Get(s.Common.Operation).HasParameter(operation.ParamTo) && slices.ContainsFunc(s.Common.Names, func(name string) bool {
 		ordinal, known := s.Layout.Ordinal(name)
@@ -41,7 +41,7 @@ func (s *Session) continuesMove() bool {
 // that.
 func (s *Session) hasMoved(ordinal int) bool {
 	op := s.Network.Status.LastOperation
-	recordedPlan, _ := plan.FromStatus(op) // an unreadable plan is not this run's
+	recordedPlan, _ := plan.FromStatus(op) // a plan that cannot be decoded was not written by this run
 	return recordedPlan.Handover != nil && recordedPlan.Handover.ToCluster == s.Layout.Cluster(ordinal) && op.Run.UID == s.Common.RunUID
 }
 
@@ -53,7 +53,7 @@ func (s *Session) RequireOnlyClustersOf(nodes roster.Ordinals) (restore func()) 
 	return func() { s.requiredNodes = previous }
 }
 
-// KeysOrRecorded reads validators' keys like Keys. For a cluster that cannot be read, it uses the public keys in
+// KeysOrRecorded reads validators' keys like ReadKeys. For a cluster that cannot be read, it uses the public keys in
 // status.roster, and omits validators without an entry there. The result therefore does not prove which key a pod would
 // start with.
 func (s *Session) KeysOrRecorded(ctx context.Context, ordinals []int) (map[int]keys.Validator, error) {

@@ -22,14 +22,15 @@ import (
 const (
 	// upgradeCheckInterval is how often a run that holds the lock checks for an upgrade.
 	upgradeCheckInterval = 5 * time.Second
-	// upgradeLeadTime leaves the upgrade's run time to take the lock and to pull its image.
+	// upgradeLeadTime is how long before an upgrade the lock is given up. The run that carries out the upgrade needs
+	// this time to take the lock and to pull the image.
 	upgradeLeadTime = 2 * time.Minute
 )
 
 // yieldToUpgrade returns a context that is canceled when an upgrade in spec.upgrades needs the lock. It applies to the
-// operations that move stake, which any later run can continue. It does not apply to an operation that restarts
-// validators, which must first bring them back. Such an operation checks for an upgrade itself while it verifies their
-// signatures.
+// operations that stake or unstake validators, because any later run can continue their work. An operation that
+// restarts validators is not canceled, because it must first get them signing again. Such an operation checks for an
+// upgrade itself while it verifies their signatures.
 func (s *Session) yieldToUpgrade(ctx context.Context) (_ context.Context, stop func()) {
 	if op, known := operation.Find(s.Common.Operation); !known || op.Restarts {
 		return ctx, func() {}
@@ -45,7 +46,8 @@ func (s *Session) yieldToUpgrade(ctx context.Context) (_ context.Context, stop f
 				// A failed request is no reason to stop the run; the next check repeats it.
 				if n, err := store.Get(ctx); err == nil && len(rollout.FutureUpgrades(n)) > 0 {
 					if upgrade, due := dueUpgrade(ctx, adapter, n); due && willHalt(ctx, clients, n, upgrade) {
-						cancel(fault.New(fault.Refused, "the run stops and releases the lock, because upgrade %q is due at height %d", upgrade.Name, upgrade.Height).
+						cancel(fault.New(fault.Refused, "the run stops and releases the lock, because upgrade %q is due at height %d",
+							upgrade.Name, upgrade.Height).
 							WithAdvice("%s after the upgrade; otherwise %s then",
 								remedy.Wait.WithText("reconcile continues the accepted work"), remedy.RunCommandAgain))
 					}
@@ -66,11 +68,11 @@ func willHalt(ctx context.Context, clients *kube.Clients, n *v1alpha1.ValidatorN
 	if height == 0 {
 		return true
 	}
-	units, err := workload.NewAllowingUnreadable(clients, n).List(ctx)
+	nodeStates, err := workload.NewAllowingUnreadable(clients, n).List(ctx)
 	if err != nil {
 		return false
 	}
-	for _, pod := range units.Pods() {
+	for _, pod := range nodeStates.Pods() {
 		if workload.HaltHeight(workload.NodeContainer(pod)) == height {
 			return true
 		}
@@ -79,8 +81,8 @@ func willHalt(ctx context.Context, clients *kube.Clients, n *v1alpha1.ValidatorN
 }
 
 // dueUpgrade returns the upgrade of spec.upgrades that the chain has reached, or will reach within upgradeLeadTime. If
-// the chain is halted below the upgrade's height, the upgrade is not due, because the chain may need this run in order
-// to continue.
+// the chain is halted below the upgrade's height, the upgrade is not due, because the current run might be what gets
+// the chain going again.
 func dueUpgrade(ctx context.Context, chainAdapter chain.Adapter, n *v1alpha1.ValidatorNetwork) (upgrade chain.Upgrade, due bool) {
 	upgrader, ok := chainAdapter.(chain.UpgradePlanReporter)
 	if !ok {
@@ -91,7 +93,7 @@ func dueUpgrade(ctx context.Context, chainAdapter chain.Adapter, n *v1alpha1.Val
 		if err != nil || node.CatchingUp {
 			continue
 		}
-		upgrade, _ = upgrader.PlannedUpgradeAt(ctx, endpoint) // a chain without x/upgrade may still have a halt height
+		upgrade, _ = upgrader.PlannedUpgradeAt(ctx, endpoint) // ignore an error: a chain without x/upgrade can still have a halt height
 		for _, entry := range rollout.FutureUpgrades(n) {
 			if entry.HaltHeight >= max(1, node.Height) && (upgrade.Height == 0 || entry.HaltHeight < upgrade.Height) {
 				upgrade = chain.Upgrade{Name: entry.Name, Height: entry.HaltHeight}

@@ -53,7 +53,7 @@ func (s *Session) WaitWithEvents(
 }
 
 // WaitOnBlocks is like Wait, for a condition that depends on new blocks. It polls after each block, and also at the
-// given interval. On a slow chain, that interval is extended.
+// given interval. On a slow chain, the interval is extended to a twentieth of the block time.
 func (s *Session) WaitOnBlocks(
 	ctx context.Context, description string, limit WaitLimit, interval time.Duration, poll func(context.Context, *BlockMonitor) (PollResult, error),
 ) error {
@@ -69,8 +69,8 @@ type waitSpec struct {
 	description  string
 	limit        WaitLimit
 	pollInterval time.Duration
-	changed      <-chan struct{}
-	blocks       *BlockMonitor // nil when the limit has no blocks
+	changed      <-chan struct{} // triggers an early poll; may be nil
+	blocks       *BlockMonitor   // set only by WaitOnBlocks
 }
 
 // nextPollDelay is the time until the next poll, if nothing changes.
@@ -86,8 +86,8 @@ func (w waitSpec) nextPollDelay(waited time.Duration) time.Duration {
 	return delay
 }
 
-// isTimeUp reports whether the time is up. Progress restarts the timeout, so only the time since the last progress
-// counts, until the wait has lasted for maxExtendedWait.
+// isTimeUp reports whether the wait has reached its limit. Progress restarts the timeout, so only the time since the
+// last progress counts, until the wait has lasted for maxExtendedWait.
 func (w waitSpec) isTimeUp(waited, sinceProgress time.Duration) bool {
 	if waited < maxExtendedWait {
 		waited = min(waited, sinceProgress)
@@ -97,18 +97,18 @@ func (w waitSpec) isTimeUp(waited, sinceProgress time.Duration) bool {
 
 // waitState is what the polls of a wait have found.
 type waitState struct {
-	outcome        PollResult // of the last poll whose requests succeeded
-	err            error      // of the last poll
-	deniedAt       time.Time  // when the current series of tolerated authorization errors began, or zero
-	missing        string     // what the last poll was still waiting for
-	commands       []remedy.Command
-	lastProgressAt time.Time // when a poll last reported progress
+	outcome        PollResult       // the result of the last poll that returned no error
+	err            error            // the error of the last poll
+	deniedAt       time.Time        // when the current series of tolerated authorization errors began, or zero
+	missing        string           // what the last poll was still waiting for
+	commands       []remedy.Command // the commands that the text in missing suggests
+	lastProgressAt time.Time        // when a poll last reported progress
 }
 
 // update polls once. It returns errWaiting if the wait continues, and otherwise the result of the wait.
 func (w *waitState) update(ctx context.Context, poll Poll, now func() time.Time) error {
 	var collected quotedCommands
-	pollCtx, wasAllowed := kube.TraceDenials(context.WithValue(ctx, quotedKey{}, &collected))
+	pollCtx, wasAllowedBefore := kube.TraceDenials(context.WithValue(ctx, quotedKey{}, &collected))
 	result, err := poll(pollCtx)
 	if result.MadeProgress {
 		w.lastProgressAt = time.Now()
@@ -122,7 +122,7 @@ func (w *waitState) update(ctx context.Context, poll Poll, now func() time.Time)
 		return result.Failure
 	case err == nil:
 		w.outcome = result
-	case wasAllowed(err) && now().Sub(deniedAt) < authErrorGracePeriod:
+	case wasAllowedBefore(err) && now().Sub(deniedAt) < authErrorGracePeriod:
 		w.deniedAt = deniedAt
 	case !fault.HasCode(err, fault.Transient) && !fault.HasCode(err, fault.TimedOut):
 		return err
@@ -141,8 +141,8 @@ func (s *Session) wait(ctx context.Context, spec waitSpec, poll Poll) error {
 	var logged string
 	var loggedAt time.Time
 	waited := func() time.Duration { return s.Now().Sub(start) }
-	// The backoff only ends the loop, and has a negligible delay. The real pause is inside the loop, because an event
-	// could not shorten the delay of a backoff.
+	// This backoff only decides when the loop ends; its delay is one nanosecond. The real pause is the select below,
+	// because an event must be able to cut the pause short, which the retry package does not support.
 	untilLimit := retry.BackoffFunc(func() (time.Duration, bool) {
 		return 1, spec.isTimeUp(waited(), time.Since(state.lastProgressAt))
 	})
@@ -172,15 +172,16 @@ func (s *Session) wait(ctx context.Context, spec waitSpec, poll Poll) error {
 		if cause := context.Cause(ctx); fault.CodeOf(cause) != fault.Unexpected {
 			return cause
 		}
-		return fault.New(fault.Transient, "stopped while waiting for %s", spec.description).Because("%s", state.missing).WithAdvice("%s", remedy.RunAgainToResume)
+		return fault.New(fault.Transient, "stopped while waiting for %s", spec.description).Because("%s", state.missing).
+			WithAdvice("%s", remedy.RunAgainToResume)
 	}
 	return err
 }
 
 // timeoutError is the error of a wait whose time is up.
 func (w waitSpec) timeoutError(waited time.Duration, last waitState) error {
-	// Callers treat a timeout as a failure, and may roll back. An authorization error or an unreadable cluster does not
-	// show that anything has failed, so that error is returned instead.
+	// Callers treat a timeout as a failure, and might roll back their change. An authorization error or an unreadable
+	// cluster does not show that anything has failed, so that error is returned instead.
 	if !last.deniedAt.IsZero() || errors.Is(last.err, workload.ErrClusterUnreadable) {
 		return last.err
 	}

@@ -1,5 +1,6 @@
-// Package transition describes the kinds of transition, and converts one kind into another. A transition is a
-// node restart in progress, recorded in status.roster so that a later run can finish it after an interruption.
+// Package transition describes the kinds of transition, and converts one kind into another. A transition is the restart
+// of a chain node's pod that is in progress, recorded in status.roster so that a later run can finish it after an
+// interruption.
 //
 // Code that is shared by all operations checks a trait, such as ChangesKey, and does not compare kinds. A new kind
 // therefore needs only an entry in this file, and an operation that finishes it.
@@ -18,8 +19,8 @@ type Traits struct {
 	Noun string
 	// FinishingOperation is the operation whose steps finish the transition.
 	FinishingOperation string
-	// Urgency is the order in which unfinished transitions are finished after an interruption. All transitions with
-	// the highest value are finished first, together. Transitions with the value 0 are finished one at a time.
+	// Urgency decides which transitions a run finishes first after an interruption. The run takes all transitions with
+	// the highest value together. Transitions with the value 0 are finished one at a time.
 	Urgency int
 	// IsRollingRestart is true for an ordinary restart. If it deploys a new revision of the pod template, its result
 	// decides whether other nodes get that revision too.
@@ -33,8 +34,8 @@ type Traits struct {
 	ChangesKey bool
 	// ReplacesData is true if the node's chain data is replaced.
 	ReplacesData bool
-	// OnlyNeedsPod is true if the transition is complete as soon as the new pod works. It is false if cleanup may
-	// remain, such as stopping an old signer, or withdrawing a request that Rollcall has made to the node.
+	// OnlyNeedsPod is true if the transition is complete as soon as the new pod works. It is false if there can be
+	// cleanup left to do, such as stopping an old signer, or withdrawing a request that Rollcall has made to the node.
 	OnlyNeedsPod bool
 }
 
@@ -69,14 +70,15 @@ func TraitsOf(transition *v1alpha1.Transition) Traits {
 // neither the key, the data nor the chain's binary.
 func (t Traits) IsRestartOrRollback() bool { return t.IsRollingRestart || t.IsRollback }
 
-// KeepsRevision reports whether the purpose of the transition is to change the key or the data, and not the revision
-// of the pod template. Such a transition continues after a chain upgrade.
+// KeepsRevision reports whether the purpose of the transition is to change the key or the data, and not the revision of
+// the pod template. A chain upgrade, which gives the pod a new revision, therefore does not make such a transition
+// obsolete.
 func (t Traits) KeepsRevision() bool { return t.ChangesKey || t.ReplacesData }
 
 // KeepsData reports whether the new pod must find the data that the deleted pod had.
 func (t Traits) KeepsData() bool { return !t.ReplacesData && !t.IsRollback }
 
-// TestsNewRevision reports whether a transition is a restart that tests a new revision.
+// TestsNewRevision reports whether a transition is an ordinary restart that gives the pod a new revision.
 func TestsNewRevision(transition *v1alpha1.Transition) bool {
 	return TraitsOf(transition).IsRollingRestart && transition.FromRevision != transition.ToRevision
 }

@@ -46,8 +46,8 @@ var Step = step.New("acquire-lock", "acquire the network's lock for this run", a
 // the token, so that the API server can reject the writes of a run that has lost the lock.
 func acquire(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
 	// A resumed run finishes the restarts that an interrupted run has left. It must be able to verify or roll back
-	// those restarts even while another Kubernetes cluster of the network is unreachable, so it does not require the
-	// other clusters.
+	// those restarts even while another Kubernetes cluster of the network is unreachable, so it tolerates any cluster
+	// that cannot be read.
 	if cfg.Resume {
 		defer s.RequireOnlyClustersOf(nil)()
 	}
@@ -73,28 +73,32 @@ func acquire(ctx context.Context, s *step.Session, cfg Config) (step.Result, err
 	// If the caller planned this run when the token was AfterToken, no other run may have held the lock in between.
 	unexpectedToken := cfg.AfterToken > 0 && heldLock.Token() != cfg.AfterToken+1
 	if unexpectedToken && !isRetry(s.Network.Status.LastOperation, cfg.RunUID, heldLock.Token()) {
-		err := fault.New(fault.LockBusy, "another run has held the lock since this run was planned: expected token %d, got %d", cfg.AfterToken+1, heldLock.Token()).
+		err := fault.New(fault.LockBusy, "another run has held the lock since this run was planned: expected token %d, got %d",
+			cfg.AfterToken+1, heldLock.Token()).
 			WithAdvice("check the current state with %s before you retry", remedy.Status())
 		return step.Result{}, errors.Join(err, heldLock.Release(context.WithoutCancel(ctx)))
 	}
 	// A ValidatorNetwork that was deleted and recreated has lost its desired validator count, so it looks like a new
 	// network. The previous fencing token distinguishes the two cases: it is above 0 if earlier runs have taken place.
-	facts := network.CountInputs{LockToken: heldLock.Token() - 1}
-	facts.RunningValidators, err = countCurrentValidators(ctx, s, workloads, facts.LockToken)
+	countInputs := network.CountInputs{LockToken: heldLock.Token() - 1}
+	countInputs.RunningValidators, err = countCurrentValidators(ctx, s, workloads, countInputs.LockToken)
 	if err == nil {
-		err = s.SelectValidators(ctx, facts)
+		err = s.SelectValidators(ctx, countInputs)
 	}
 	if err != nil {
 		return step.Result{}, errors.Join(err, heldLock.Release(context.WithoutCancel(ctx)))
 	}
 	desiredCount := len(s.DesiredValidators)
 	op := s.OperationRecord(int32(desiredCount), heldLock.Token())
+	// Until the plan step runs, op.Plan holds the user's request, from which a later run can continue if this run dies.
 	// A resumed run records no request: it has no validator names, and a request without names would mean all
 	// validators.
 	if !cfg.Resume {
 		op.Plan = plan.Request{Names: cfg.Names, Image: cfg.Image, Height: cfg.Height, HaltHeight: cfg.HaltHeight, NoRollback: cfg.NoRollback}.Encode(op.Type)
 	}
 	n, err := s.Store.UpdateStatus(ctx, heldLock.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
+		// The automatic repairs in the watcher Deployment all have the same run UID, so a new repair must not be
+		// mistaken for a retry of the previous repair.
 		if s.IsRepairInWatcher() && !network.HasRunDied(n.Status.LastOperation) {
 			network.BeginOperationWithoutRetry(n, op, s.Now())
 		} else {
@@ -104,8 +108,8 @@ func acquire(ctx context.Context, s *step.Session, cfg Config) (step.Result, err
 			network.ResetAttempts(n)
 		}
 		// The status may still hold an earlier run's plan. If this run dies before it records its own plan, the
-		// reconcile step continues with that earlier plan. Replace it if it specifies --no-rollback, which this run has
-		// not requested.
+		// reconcile step continues with that earlier plan. If the earlier plan specifies --no-rollback and this run
+		// does not, replace that plan with this run's request.
 		if !cfg.Resume && !cfg.NoRollback && disablesRollback(n.Status.LastOperation) {
 			n.Status.LastOperation.Plan = op.Plan
 		}

@@ -30,7 +30,8 @@ func checkOwnership(ctx context.Context, s *step.Session) error {
 			if belongsToOtherNetwork(otherNetwork, s.Network, workloadID, claims[workloadID]) {
 				return fault.New(fault.Refused, "%s %s/%s belongs to ValidatorNetwork %s, so %s must not manage it",
 					workloadID.Kind, otherNetwork.Namespace, workloadID.Name, otherNetwork.Name, s.Network.Name).
-					WithAdvice("correct spec.workload of %s, or delete the obsolete network: %s", s.Network.Name, remedy.Kubectl("delete vnet NAME").InNamespace(otherNetwork.Namespace))
+					WithAdvice("correct spec.workload of %s, or delete the obsolete network: %s",
+						s.Network.Name, remedy.Kubectl("delete vnet NAME").InNamespace(otherNetwork.Namespace))
 			}
 		}
 	}
@@ -40,8 +41,9 @@ func checkOwnership(ctx context.Context, s *step.Session) error {
 // belongsToOtherNetwork reports whether a workload that ownNetwork lists belongs to otherNetwork instead. That is
 // possible only if otherNetwork lists the workload too.
 //
-// The claim decides first: it names the network whose runs have changed the workload. If the claim names neither
-// network, the workload belongs to otherNetwork if it runs a validator of otherNetwork and none of ownNetwork.
+// claim is the record that a run leaves on each workload that it changes. If it names one of the two networks, the
+// workload belongs to that network. Otherwise the workload belongs to otherNetwork if it runs a validator of
+// otherNetwork and none of ownNetwork.
 func belongsToOtherNetwork(otherNetwork, ownNetwork *v1alpha1.ValidatorNetwork, workloadID roster.Workload, claim workload.FencingRecord) bool {
 	_, listedByOther := roster.LayoutOf(otherNetwork).Workloads()[workloadID]
 	if claim.Network == ownNetwork.Name || !listedByOther {

@@ -1,10 +1,11 @@
 // Package awaitheight is the step that adds an upgrade to spec.upgrades and waits for its height.
 // It waits without the lock, because the height may be days away.
 //
-// The step checks the upgrade plan, the permissions and the Secrets before it adds the entry. Once the entry exists,
-// the watcher Deployment and the reconcile CronJob carry out the upgrade even if this run is lost. When the step
-// succeeds, the chain is close to the upgrade height, or the upgrade has started. If the height of the chain's upgrade
-// plan changes, the step waits for the new height. It fails if the chain cancels or renames the plan.
+// The step checks the chain's upgrade plan (x/upgrade), the permissions and the Secrets before it adds the upgrade to
+// spec.upgrades. From then on, the watcher Deployment and the reconcile CronJob carry out the upgrade even if this run
+// is lost. When the step succeeds, the chain is close to the upgrade height, or the upgrade has started. If the height
+// of the chain's upgrade plan changes, the step waits for the new height. It fails if the chain cancels or renames the
+// plan.
 //
 // If the user specifies the name of an upgrade to propose, the step first submits the governance proposal and its
 // deposit, and votes yes with the validators' operator keys. It holds the lock only for those transactions. It refuses
@@ -32,7 +33,8 @@ type Config struct {
 }
 
 // Step is the await-height command.
-var Step = step.New("await-height", "add the upgrade to spec.upgrades, and wait until its height is near", run, step.ReadsNetworkWithoutLock, step.SkipInDryRun("not waiting for the upgrade height"))
+var Step = step.New("await-height", "add the upgrade to spec.upgrades, and wait until its height is near", run,
+	step.ReadsNetworkWithoutLock, step.SkipInDryRun("not waiting for the upgrade height"))
 
 func run(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
 	if err := upgrade.Propose(ctx, s, cfg.Target, cfg.LockWait); err != nil {
@@ -56,13 +58,14 @@ func Find(ctx context.Context, s *step.Session, height int64) (Next, error) {
 	return upgrade.Find(ctx, s, height)
 }
 
-// Plan plans the upgrade from the current state of the chain and the cluster.
+// Plan returns Rollcall's plan of changes for the upgrade, computed from the current state of the chain and the
+// cluster.
 func Plan(ctx context.Context, s *step.Session, target Target) (*plan.Plan, error) {
 	return upgrade.Draft(ctx, s, target)
 }
 
-// Planned is like Plan, but first waits until a chain node responds. It also checks for problems that would make the
-// upgrade fail at its height.
+// Planned is the stricter form of Plan. It first waits until a chain node responds, and it also checks for problems
+// that would make the upgrade fail at its height.
 func Planned(ctx context.Context, s *step.Session, target Target) (*plan.Plan, error) {
 	return upgrade.DraftAndCheck(ctx, s, target)
 }

@@ -3,8 +3,8 @@
 // the new image once to test it.
 //
 // The step changes nothing. It refuses every upgrade that the plan step would refuse, before any trial pod starts. Once
-// the chain has halted, it lists no Kubernetes nodes, so that an unavailable Kubernetes node cannot delay the upgrade
-// of the others.
+// the chain has halted, it lists no Kubernetes nodes, so that a trial pod on an unavailable Kubernetes node cannot
+// delay the upgrade.
 //
 // The step does not guarantee that every Kubernetes node pulls the image. A trial pod tolerates a cordon, but runs on a
 // fallback Kubernetes node if the intended one is full, newly tainted or gone.
@@ -72,8 +72,8 @@ func findKubernetesNodes(ctx context.Context, s *step.Session, cfg Config) (step
 	return step.Result{Message: msg, Outputs: map[string]string{"machines": string(nodesJSON), "pod": string(podSettingsJSON)}}, nil
 }
 
-// podSpecs returns the full specs of the desired validators' pods, by ordinal. It reads each pod from the API server,
-// because the pods that Workload.List returns omit most of their spec.
+// podSpecs returns the full specs of the desired validators' pods, by ordinal (the validator's index in the network).
+// It reads each pod from the API server, because the pods that Workload.List returns omit most of their spec.
 func podSpecs(ctx context.Context, s *step.Session) (map[int]corev1.PodSpec, error) {
 	workloads, err := s.Workload.List(ctx)
 	if err != nil {
@@ -117,8 +117,8 @@ type podSettings struct {
 	ImagePullSecrets []corev1.LocalObjectReference `json:"imagePullSecrets,omitempty"`
 }
 
-// planImageTrials returns each pair of Kubernetes node and image once. newImage is empty if the validators' pod
-// templates already have the new image. stepNode is the Kubernetes node that runs this step.
+// planImageTrials returns one trial for each distinct pair of Kubernetes node and image. newImage is empty if the
+// validators' pod templates already have the new image. stepNode is the Kubernetes node that runs this step.
 func planImageTrials(
 	ctx context.Context, workloads workload.Workloads, pods map[int]corev1.PodSpec, newImage, stepNode string,
 ) (planned imageTrials, err error) {

@@ -1,12 +1,13 @@
 // Package handover is the step that moves a validator's consensus key to another signer, to another Kubernetes cluster
 // of the same network, or to another ValidatorNetwork. The user moves the private key; the step never reads or moves
-// it. The step orders the events so that two signers are never active at the same time.
+// it. In a move, the source is the cluster or network that gives up the key, and the destination is the one that
+// receives it. The step orders the events so that two signers are never active at the same time.
 //
-// The step asks the user for the new signer only after the previous signer has stopped and the key has not voted for 20
-// blocks. A pod has stopped when it no longer exists. For a remote signer, which Rollcall cannot observe, the user
-// confirms the stop. The step prints the minimum signing height for the new signer, which is above every signature of
-// the previous signer. It succeeds when the chain node reports the key and the validator signs again. The handover is
-// recorded in status.roster, so that any later run can finish it.
+// The step asks the user to start the new signer only after the previous signer has stopped and the key has not voted
+// for 20 blocks. A pod has stopped when it no longer exists. For a remote signer, which Rollcall cannot observe, the
+// user confirms the stop. The step prints the minimum signing height for the new signer, which is above every height
+// that the previous signer has signed. It succeeds when the chain node reports the key and the validator signs again.
+// The handover is recorded in status.roster, so that any later run can finish it.
 //
 // A move to another cluster takes one run. The run stops the use of the key in the source cluster, records the new
 // cluster, waits until the key is in the destination's Secret, and restarts the destination's pod. With a remote
@@ -38,7 +39,8 @@ type Config struct {
 }
 
 // Step is the handover command.
-var Step = step.New("handover", "move a validator's consensus key to another signer, without two active signers at any time", run, step.RequiresLock("no key is handed over"))
+var Step = step.New("handover", "move a validator's consensus key to another signer, without two active signers at any time", run,
+	step.RequiresLock("no key is handed over"))
 
 func run(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
 	return handover.Run(ctx, s, cfg.Patience, cfg.ReleaseTimeout)

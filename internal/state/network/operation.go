@@ -20,7 +20,7 @@ import (
 // This file records the life cycle of an operation in status.lastOperation and status.history, and sets the conditions
 // that go with it. A run is the Workflow, Job or Pod that carries out an operation.
 
-// maxHistory is how many ended operations are kept; the CRD allows 20.
+// maxHistory is how many ended operations status.history keeps. It is the CRD's limit.
 const maxHistory = 20
 
 // maxMessage is the CRD's limit for an operation's message, in bytes.
@@ -29,29 +29,32 @@ const maxMessage = 1024
 // BeginOperation records op as the running operation. If another run has left an operation running, that operation
 // moves to the history as failed, because its run can no longer end it.
 func BeginOperation(n *v1alpha1.ValidatorNetwork, op v1alpha1.Operation, now time.Time) {
-	const mayRetry = true
-	beginOperation(n, op, mayRetry, now)
+	const canBeRetry = true
+	beginOperation(n, op, canBeRetry, now)
 }
 
-// BeginOperationWithoutRetry is like BeginOperation, but never treats op as a retry, even if the same process ran the
-// last operation.
+// BeginOperationWithoutRetry is like BeginOperation, for a process that runs several operations under one run UID. It
+// treats op as a new operation, and not as a retry, even if the last operation has that UID and did not succeed.
 func BeginOperationWithoutRetry(n *v1alpha1.ValidatorNetwork, op v1alpha1.Operation, now time.Time) {
-	const mayRetry = false
-	beginOperation(n, op, mayRetry, now)
+	const canBeRetry = false
+	beginOperation(n, op, canBeRetry, now)
 }
 
-func beginOperation(n *v1alpha1.ValidatorNetwork, op v1alpha1.Operation, mayRetry bool, now time.Time) {
+func beginOperation(n *v1alpha1.ValidatorNetwork, op v1alpha1.Operation, canBeRetry bool, now time.Time) {
 	op.Retries = countEarlierAttempts(n, op)
 	if last := n.Status.LastOperation; last != nil {
-		// A process that runs several operations in sequence uses the same run UID for all of them.
-		sameOperation := last.Token == op.Token || mayRetry && last.Phase != v1alpha1.OperationSucceeded
+		// An equal run UID does not prove that op is the same operation, because a process that runs several operations
+		// in sequence uses one UID for all of them. op must also have the same lock token, or be a retry.
+		sameOperation := last.Token == op.Token || canBeRetry && last.Phase != v1alpha1.OperationSucceeded
 		if last.Run.UID == op.Run.UID && sameOperation {
 			op.StartedAt, op.Plan = last.StartedAt, last.Plan
 		} else {
-			// Inherit the plan of an unfinished operation of the same type. Only that plan shows which validators were
-			// restarted, which key was given up, or at which height an upgrade took place. There is one exception: if
-			// the new run only resumes work and has no plan of its own, it inherits the plan of a run that died, but
-			// not of a run that reported a failure.
+			// An operation that restarts pods inherits the plan of an unfinished operation of the same type. Only that
+			// plan shows which validators were restarted, which key was given up, or at which height an upgrade took
+			// place.
+			//
+			// There is one exception. A run that only resumes earlier work has no plan of its own. It inherits the plan
+			// if the earlier run died, but not if the earlier run reported a failure.
 			continuesLast := op.Plan != "" || !operation.Get(op.Type).IsResumable || HasRunDied(last)
 			unfinished := last.Type == op.Type && last.Phase != v1alpha1.OperationSucceeded
 			if operation.Get(op.Type).Restarts && unfinished && continuesLast {
@@ -72,11 +75,11 @@ func beginOperation(n *v1alpha1.ValidatorNetwork, op v1alpha1.Operation, mayRetr
 }
 
 // ReasonRunDied is the code that starts the message of an operation whose run reported no result. It is part of the
-// message and not a separate field, for two reasons: an older CRD would prune the field, and an older binary would
-// leave it in place for the next operation.
+// message and not a separate field, for two reasons: an older CRD would prune the field, and an older Rollcall binary
+// would leave the field's value in place for the next operation.
 const ReasonRunDied = v1alpha1.ReasonRunDied
 
-// legacyDiedPrefix is what releases without ReasonRunDied stored.
+// legacyDiedPrefix starts the message that older Rollcall releases stored for a run that reported no result.
 const legacyDiedPrefix = "the run ended without a word in step "
 
 func diedMessage(step string) remedy.Advice {
@@ -101,9 +104,9 @@ func HasRunDied(op *v1alpha1.Operation) bool {
 	return op.Phase == v1alpha1.OperationRunning || op.Phase == v1alpha1.OperationFailed && abandoned
 }
 
-// MarkPostponed marks the message of a run that could not finish an interrupted operation because one of the network's
-// Kubernetes clusters was unreachable. HasRunDied stays true for such an operation, so reconcile continues it when the
-// cluster responds.
+// MarkPostponed adds a prefix to the failure message of a run that could not finish an interrupted operation, because
+// one of the network's Kubernetes clusters was unreachable. HasRunDied recognizes the prefix, so reconcile continues
+// the operation when the cluster responds.
 func MarkPostponed(message remedy.Advice) remedy.Advice {
 	return remedy.New("%s: %s", v1alpha1.ReasonClusterUnknown, message)
 }
@@ -120,9 +123,9 @@ func archiveLastOperation(n *v1alpha1.ValidatorNetwork, now time.Time, failureMe
 	n.Status.History = truncateHistory(slices.Insert(n.Status.History, 0, last))
 }
 
-// truncateHistory truncates a history to maxHistory entries. Reconcile can repeat a refused request indefinitely, and
-// those entries would push out the runs that changed something, on which reconcile bases its decisions. Repeated
-// refusals in the older half are therefore dropped before the oldest entry.
+// truncateHistory truncates a history to maxHistory entries. Reconcile bases its decisions on the runs that changed
+// something. But it can also repeat a refused request indefinitely, which would push those runs out of the history. The
+// function therefore first drops repeated refusals from the older half, and only then the oldest entries.
 func truncateHistory(history []v1alpha1.Operation) []v1alpha1.Operation {
 	for i := len(history) - 1; i >= maxHistory/2 && len(history) > maxHistory; i-- {
 		if repeatsRefusal(history[i-1], history[i]) {
@@ -167,8 +170,8 @@ func RecordPlan(n *v1alpha1.ValidatorNetwork, runUID, planText string) bool {
 	return true
 }
 
-// RecordPodsRestored records that the run has rolled back its change: it has started again the pods that it had
-// stopped. It returns false if the operation belongs to another run.
+// RecordPodsRestored records that the run has rolled back its change: the pods that it had stopped are running again.
+// It returns false if the operation belongs to another run.
 func RecordPodsRestored(n *v1alpha1.ValidatorNetwork, runUID string) bool {
 	op := n.Status.LastOperation
 	if op == nil || op.Run.UID != runUID {
@@ -236,8 +239,8 @@ func endOperation(op *v1alpha1.Operation, phase v1alpha1.OperationPhase, step, m
 	}
 }
 
-// SetDrifted sets the Drifted condition, and reports whether any condition has changed. Without drift it also
-// clears Stalled, regardless of how the last operation ended.
+// SetDrifted sets the Drifted condition, which shows that the observed state differs from the desired state. It reports
+// whether any condition has changed. Without drift it also clears Stalled, regardless of how the last operation ended.
 func SetDrifted(n *v1alpha1.ValidatorNetwork, drifted bool, reason string, report remedy.Advice) bool {
 	message := clipMessage(report.String())
 	current := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionDrifted)
@@ -271,8 +274,9 @@ func setCondition(n *v1alpha1.ValidatorNetwork, conditionType string, isTrue boo
 	})
 }
 
-// validatorOf returns the ordinal of the validator that a chain node signs for. The two differ only for a redundant
-// node.
+// validatorOf returns the ordinal of the validator that a chain node signs for. An ordinal is an index in the network.
+// The result differs from the argument only for a redundant node: an additional chain node that shares a validator's
+// remote signer.
 func validatorOf(n *v1alpha1.ValidatorNetwork, ordinal int) int {
 	if roster.IsAuxiliary(ordinal) {
 		return roster.LayoutOf(n).ValidatorOf(ordinal)
@@ -285,7 +289,8 @@ func validatorOf(n *v1alpha1.ValidatorNetwork, ordinal int) int {
 // is that validator's entry.
 func RosterEntryOf(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.RosterEntry {
 	ordinal = validatorOf(n, ordinal)
-	if entries := n.Status.Roster; ordinal >= 0 && ordinal < len(entries) && int(entries[ordinal].Ordinal) == ordinal { // a roster usually has no gaps
+	// The list usually has no gaps, so first try the ordinal as an index.
+	if entries := n.Status.Roster; ordinal >= 0 && ordinal < len(entries) && int(entries[ordinal].Ordinal) == ordinal {
 		return &entries[ordinal]
 	}
 	for i := range n.Status.Roster {
@@ -329,8 +334,8 @@ func RecordIdentities(n *v1alpha1.ValidatorNetwork, identities map[int]chain.Ide
 	return changed
 }
 
-// RecordRemoteSigners records for validators whether a remote signer has their consensus key; it
-// returns false when that changes nothing.
+// RecordRemoteSigners records whether each validator's consensus key is held by a remote signer. The keys of remote are
+// ordinals. It reports whether the status has changed.
 func RecordRemoteSigners(n *v1alpha1.ValidatorNetwork, remote map[int]bool) (changed bool) {
 	for ordinal, isRemote := range remote {
 		if entry := EnsureRosterEntry(n, ordinal); entry.RemoteSigner != isRemote {

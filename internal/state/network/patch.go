@@ -20,8 +20,9 @@ import (
 func (s *Store) sendPatch(ctx context.Context, target *replica, patch []byte, subresources ...string) error {
 	options := metav1.PatchOptions{FieldManager: fieldManager}
 	if target.nextStamp != "" && len(subresources) == 0 {
-		// The spec is being replicated to several clusters. If an older CRD silently pruned a field here, the
-		// difference would later look like a user's edit. Strict validation makes the patch fail instead.
+		// target.nextStamp is set only if the spec is replicated to several clusters. If an older CRD silently pruned a
+		// field here, the difference would later look like a user's edit. Strict validation makes the patch fail
+		// instead.
 		options.FieldValidation = metav1.FieldValidationStrict
 	}
 	object, err := s.patchWithRetry(ctx, target, patch, options, subresources...)
@@ -39,9 +40,9 @@ func (s *Store) sendPatch(ctx context.Context, target *replica, patch []byte, su
 	return target.err
 }
 
-// patchWithRetry retries a patch after a transient failure. The patch requires a resourceVersion, so a retry
-// conflicts with the first attempt if only the response was lost. That case is detected, and counts as
-// success.
+// patchWithRetry retries a patch after a transient failure. If the first attempt was applied and only its response was
+// lost, the retry gets a conflict, because the patch names the old resourceVersion. The function then reads the object,
+// and reports success if the object is exactly what the patch would have produced.
 func (s *Store) patchWithRetry(
 	ctx context.Context, target *replica, patch []byte, options metav1.PatchOptions, subresources ...string,
 ) (object *unstructured.Unstructured, err error) {
@@ -62,9 +63,9 @@ func (s *Store) patchWithRetry(
 	return object, err
 }
 
-// isResultOfPatch reports whether current is exactly the result of applying patch to before, with no other change.
-// Another change must cause a conflict, because the next write builds on the current version, and would overwrite an
-// edit that its caller has not seen.
+// isResultOfPatch reports whether current is exactly the result of applying patch to before, with no other change. If
+// another client has also changed the object, the conflict must be reported. Otherwise the next write would use the
+// current resourceVersion, and overwrite an edit that its caller has not seen.
 func isResultOfPatch(current, before document, patch []byte) bool {
 	var changes document
 	if utiljson.Unmarshal(patch, &changes) != nil {
@@ -74,6 +75,7 @@ func isResultOfPatch(current, before document, patch []byte) bool {
 	if objectField(changes, "metadata")["managedFields"] == nil {
 		serverSetFields["managedFields"] = nil
 	}
+	// In a merge patch, nil removes a field. This patch removes the fields that the comparison must ignore.
 	ignore := document{"metadata": serverSetFields}
 	return reflect.DeepEqual(applyMergePatch(current, ignore), applyMergePatch(applyMergePatch(before, changes), ignore))
 }

@@ -11,7 +11,8 @@ import (
 )
 
 // In a network that spans several Kubernetes clusters, status.roster records for each validator the cluster that it
-// runs in and its public key. Runs in the other clusters need both, also while that cluster is unreachable.
+// runs in and its public key. Operations that run in the other clusters need both values, even while the validator's
+// own cluster is unreachable.
 
 // recordPlacement records a validator's cluster and public key in its entry of status.roster. observed is the census:
 // the state of the pods and the chain.
@@ -24,16 +25,17 @@ func recordPlacement(entry *v1alpha1.RosterEntry, observed *census.Census, valid
 
 // clusterToRecord returns the cluster to store for a validator: the cluster in which its pod was first seen. The stored
 // cluster takes precedence over the spec. It is cleared, so that the spec applies again, only if the validator has no
-// stake, its pod is known to be gone, and nothing is in progress for it.
+// stake, its pod is known to be gone, and it has neither an unfinished pod restart (Transition) nor a pending
+// transaction (InFlight).
 func clusterToRecord(entry *v1alpha1.RosterEntry, observed *census.Census, validator census.Validator) string {
 	if !observed.NodeStates.Layout.IsMultiCluster() {
 		return ""
 	}
-	workload := observed.NodeStates.ByOrdinal[validator.Ordinal]
+	nodeState := observed.NodeStates.ByOrdinal[validator.Ordinal]
 	if validator.Pod != nil {
-		return cmp.Or(entry.Cluster, workload.Cluster)
+		return cmp.Or(entry.Cluster, nodeState.Cluster)
 	}
-	podGone := workload.ClusterErr == nil && !workload.ExpectsPod
+	podGone := nodeState.ClusterErr == nil && !nodeState.ExpectsPod
 	unstaked := validator.SetEntry == nil && validator.StakingRecord.Status == chain.Unstaked
 	nothingPending := entry.Transition == nil && entry.InFlight == nil
 	if podGone && unstaked && nothingPending {

@@ -27,7 +27,7 @@ func PreparedTxOf(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.PreparedT
 	return nil
 }
 
-// ToUnsignedTx converts a prepared transaction for a chain adapter.
+// ToUnsignedTx converts a prepared transaction from its form in the status to the form that a chain adapter takes.
 func ToUnsignedTx(prepared *v1alpha1.PreparedTx) chain.UnsignedTx {
 	return chain.UnsignedTx{JSON: prepared.JSON, Account: prepared.Account, AccountNumber: prepared.AccountNumber, Sequence: prepared.Sequence}
 }
@@ -52,7 +52,8 @@ func CheckTxSubmittable(n *v1alpha1.ValidatorNetwork, ordinal int) error {
 	staleErr := fault.New(fault.Refused, "the %s transaction of %s is stale", prepared.Kind, name).
 		WithAdvice("discard the file; to prepare the transactions that the desired state needs, run: %s", remedy.Scale(count))
 	if prepared.Kind != v1alpha1.TxStake && prepared.Kind != v1alpha1.TxUnstake {
-		staleErr = staleErr.WithAdvice("discard the file; if the change is still needed, run: %s", remedy.Run(prepared.Operation, SubmitParameters(prepared)))
+		staleErr = staleErr.WithAdvice("discard the file; if the change is still needed, run: %s",
+			remedy.Run(prepared.Operation, SubmitParameters(prepared)))
 	}
 	switch {
 	case prepared.Hash != "":
@@ -80,8 +81,9 @@ func fitsMembers(n *v1alpha1.ValidatorNetwork, name string, kind v1alpha1.TxKind
 	return true
 }
 
-// expirePrepared marks a pending transaction as obsolete once the validator's observed state no longer needs
-// it. An old signature then cannot be submitted if the state changes back.
+// expirePrepared marks a prepared, unsent transaction as obsolete once the validator no longer needs it, such as an
+// unjail transaction for a validator that is no longer jailed. The mark is permanent, so the old signed transaction
+// cannot be submitted if the validator is jailed again.
 func expirePrepared(n *v1alpha1.ValidatorNetwork, validator census.Validator) {
 	prepared := PreparedTxOf(n, validator.Ordinal)
 	if !prepared.Pending() {

@@ -22,18 +22,19 @@ type RolloutState int
 
 // The states of a rollout.
 const (
-	NoRollout           RolloutState = iota
-	RolloutStaged                    // the templates wait for a command or for an upgrade, as intended
-	RolloutBeingApplied              // a GitOps tool may still be applying the commit
-	RolloutPending                   // reconcile deploys them as soon as it can
-	RolloutBlocked                   // reconcile would deploy them, but a user must act first
+	NoRollout           RolloutState = iota // every pod template is deployed
+	RolloutStaged                           // the templates wait for a command or for an upgrade, as intended
+	RolloutBeingApplied                     // a GitOps tool might still be applying the commit
+	RolloutPending                          // reconcile deploys the templates as soon as it can
+	RolloutBlocked                          // reconcile would deploy the templates, but a user must act first
 )
 
 // RolloutProgress is the state of a rollout. Advice describes what reconcile does about it.
 type RolloutProgress struct {
 	State  RolloutState
 	Advice remedy.Advice
-	// OtherWork describes further work that reconcile has begun or is about to begin.
+	// OtherWork describes work other than the rollout that reconcile has begun or is about to begin; empty if there is
+	// none.
 	OtherWork string
 }
 
@@ -46,7 +47,8 @@ func (p RolloutProgress) IsOnlyReported() bool {
 // changed.
 func SetRolloutConditions(n *v1alpha1.ValidatorNetwork, progress RolloutProgress) bool {
 	message := remedy.New("a new pod template is pending; %s", progress.Advice)
-	// A new commit may fix the template with which the last rolling restart failed, so it ends that stall.
+	// If the last rolling restart failed, Stalled is true. A new commit might fix the template that caused the failure,
+	// so Stalled is cleared while that commit is being applied.
 	failureSuperseded := progress.State == RolloutBeingApplied && stalledByRoll(n)
 	if failureSuperseded {
 		setCondition(n, v1alpha1.ConditionStalled, false, v1alpha1.ReasonRolloutPending, message.String())
@@ -57,7 +59,8 @@ func SetRolloutConditions(n *v1alpha1.ValidatorNetwork, progress RolloutProgress
 	if !pending && progress.OtherWork != "" && n.Spec.Drift.Templates != "" {
 		pending, message = true, remedy.Text(progress.OtherWork)
 	}
-	// kstatus evaluates Reconciling before Stalled, so a true Reconciling would hide the failure.
+	// kstatus, the library with which GitOps tools judge a resource's health, evaluates Reconciling before Stalled, so
+	// a true Reconciling would hide the failure.
 	pending = pending && !meta.IsStatusConditionTrue(n.Status.Conditions, v1alpha1.ConditionStalled)
 	return setConditionForReason(n, v1alpha1.ConditionReconciling, pending, v1alpha1.ReasonRolloutPending, message) || stalledChanged || failureSuperseded
 }
@@ -87,9 +90,9 @@ func setConditionForReason(n *v1alpha1.ValidatorNetwork, conditionType string, i
 	return true
 }
 
-// RestoreStalledCondition is called after CompleteOperation for a repair, which has cleared Stalled. It sets Stalled
-// again if the repair has not solved the earlier failure: the latest failed operation failed because of a validator
-// that still does not sign, and the network has not been ready since.
+// RestoreStalledCondition sets Stalled again after an automatic repair that has succeeded, but has not solved an
+// earlier failure. Call it after CompleteOperation, which clears Stalled. The earlier failure counts as unsolved if the
+// validator that caused it still does not sign, and the network has not been ready since the failure.
 func RestoreStalledCondition(n *v1alpha1.ValidatorNetwork) {
 	ready := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionReady)
 	i := slices.IndexFunc(n.Status.History, func(op v1alpha1.Operation) bool { return op.Phase == v1alpha1.OperationFailed })
@@ -111,6 +114,6 @@ func RestoreStalledCondition(n *v1alpha1.ValidatorNetwork) {
 	}
 }
 
-// maxReadyLag is how long Ready may still be true after a failure, because nothing has checked the chain. It is the
-// period of the reconcile CronJob.
+// maxReadyLag is how long the Ready condition can stay true after a failure, merely because the chain has not been
+// checked again. It equals the period of the reconcile CronJob, which makes that check.
 const maxReadyLag = 5 * time.Minute

@@ -12,12 +12,14 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// A retired validator was removed by name, and spec.retired keeps it out whatever the desired count is. This file
-// computes the edit that brings such a validator back.
+// A retired validator is a validator that a user has removed by name. It is listed in spec.retired, which keeps it out
+// of the network regardless of the desired validator count. This file computes the edit that brings such a validator
+// back.
 
 // ReinstateEdit returns the spec edit that makes the named validators staked members of the network again, and changes
 // no other validator. For validators that are already members it returns the current values, so the command is
-// idempotent. order maps names to ordinals (indexes), and must have been read from the network's workloads.
+// idempotent. order maps names to ordinals (indexes), and must come from the network's workloads, and not only from its
+// spec.
 func ReinstateEdit(n *v1alpha1.ValidatorNetwork, order roster.Layout, names []string) (MembershipEdit, error) {
 	if _, err := order.WithRetired(names); err != nil { // rejects unknown names
 		return MembershipEdit{}, err
@@ -43,6 +45,8 @@ func ReinstateEdit(n *v1alpha1.ValidatorNetwork, order roster.Layout, names []st
 			strings.Join(names, ", "), len(desired), limit).
 			WithAdvice("raise spec.safety.maxValidators of ValidatorNetwork %s/%s", n.Namespace, n.Name)
 	}
+	// The spec holds only a count, which selects the first validators that are not retired. Check that the new count
+	// selects exactly the desired validators.
 	order = order.WithRetirementCleared(names)
 	selected, err := order.ValidatorsForCount(len(desired))
 	if err != nil {
@@ -51,7 +55,8 @@ func ReinstateEdit(n *v1alpha1.ValidatorNetwork, order roster.Layout, names []st
 	if unintended := order.Names(selected.Without(desired)); len(unintended) > 0 {
 		return MembershipEdit{}, fault.New(fault.Refused, "cannot reinstate %s: a higher count would add %s first",
 			strings.Join(names, ", "), strings.Join(unintended, ", ")).
-			WithAdvice("add %s to spec.retired, or reinstate all with: %s", strings.Join(unintended, ", "), remedy.Reinstate(slices.Concat(unintended, names)...))
+			WithAdvice("add %s to spec.retired, or reinstate all with: %s",
+				strings.Join(unintended, ", "), remedy.Reinstate(slices.Concat(unintended, names)...))
 	}
 	return MembershipEdit{Wanted: int32(len(desired)), Retired: order.ListedRetiredNames()}, nil
 }

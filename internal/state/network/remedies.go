@@ -14,10 +14,11 @@ import (
 // that tools can show or run it. An older CRD prunes that field. Each message is therefore complete without its
 // remedies, and a change in that field alone never causes a write.
 
-// maxRemedies is the CRD's limit.
+// maxRemedies is the CRD's limit for the length of status.remedies.
 const maxRemedies = 32
 
-// AdviceFromMessage returns a message of the status together with its commands.
+// AdviceFromMessage converts a message from the status back into a remedy.Advice, by finding the commands of
+// status.remedies that the message mentions.
 func AdviceFromMessage(n *v1alpha1.ValidatorNetwork, message string) remedy.Advice {
 	commands := make([]remedy.Command, len(n.Status.Remedies))
 	for i, r := range n.Status.Remedies {
@@ -27,7 +28,8 @@ func AdviceFromMessage(n *v1alpha1.ValidatorNetwork, message string) remedy.Advi
 }
 
 // MarkTransitionsStalled records in the transitions (the records of pod restarts in progress) of the given chain nodes
-// that they need a user's action. advice explains that action.
+// that the restarts cannot continue without a user's action. advice explains that action. ordinals are the nodes'
+// indexes in the network.
 func MarkTransitionsStalled(n *v1alpha1.ValidatorNetwork, ordinals []int, advice remedy.Advice) {
 	text := advice.String()
 	for _, ordinal := range ordinals {
@@ -58,8 +60,9 @@ func addRemedies(n *v1alpha1.ValidatorNetwork, conditionType, reason string, mes
 	}
 	// The list has a size limit. The remedies of the Drifted condition are the least urgent, so they go last.
 	isForDrift := func(r v1alpha1.Remedy) bool { return r.Condition == v1alpha1.ConditionDrifted }
-	n.Status.Remedies = slices.Concat(
-		slices.DeleteFunc(slices.Clone(remedies), isForDrift), slices.DeleteFunc(remedies, func(r v1alpha1.Remedy) bool { return !isForDrift(r) }))
+	urgent := slices.DeleteFunc(slices.Clone(remedies), isForDrift)
+	forDrift := slices.DeleteFunc(remedies, func(r v1alpha1.Remedy) bool { return !isForDrift(r) })
+	n.Status.Remedies = slices.Concat(urgent, forDrift)
 	n.Status.Remedies = CurrentRemedies(n)
 }
 

@@ -44,8 +44,8 @@ type mergedNetwork struct {
 	replicas []replica
 
 	// Only for a network with spec.clusters:
-	localReplica       replica             // the copy in this process's cluster, which need not be a member
-	clusterListSource  replica             // the copy with the newest member list
+	localReplica       replica             // the copy in this process's cluster, which need not be a member cluster
+	clusterListSource  replica             // the copy with the newest list of member clusters
 	newestStatusCopies []*replica          // the copies with the newest status
 	sectionSources     map[string]*replica // the copy that each section of the spec was taken from
 	countSource        *replica            // the copy that spec.validators and managedFields were taken from
@@ -64,8 +64,9 @@ func (s *Store) readReplica(ctx context.Context, cluster string, clients *kube.C
 	return result
 }
 
-// decode fills a replica like setObject, but reuses the previous result if the object has not changed, because most
-// reads are polls. Only the typed network is copied. The documents are shared, and must not be modified.
+// decode fills a replica like setObject. Most reads are polls of an unchanged object, so it caches the last result for
+// each cluster. The replica gets its own copy of the field network, but shares the other fields with the cache, so they
+// must not be modified.
 func (s *Store) decode(into *replica, object *unstructured.Unstructured) {
 	cached, _ := s.decoded.Load(into.cluster)
 	previous, _ := cached.(*replica)
@@ -110,7 +111,7 @@ func (s *Store) read(ctx context.Context) (*mergedNetwork, error) {
 	}
 	members, err := s.members()
 	if err != nil {
-		if local.err != nil { // without a local copy, the network may simply not exist, so report that
+		if local.err != nil { // without a local copy, "not found" is the more useful error
 			return nil, explainAPIError(local.err, "get", s.clients.Namespace, s.name)
 		}
 		return nil, err
@@ -122,9 +123,9 @@ func (s *Store) read(ctx context.Context) (*mergedNetwork, error) {
 type writeScope int
 
 const (
-	statusOnly            writeScope = iota
-	statusAndDesiredCount            // of the spec, only spec.wanted
-	statusAndSpec                    // the whole spec
+	statusOnly            writeScope = iota // nothing of the spec
+	statusAndDesiredCount                   // of the spec, only spec.wanted
+	statusAndSpec                           // the whole spec
 )
 
 // write stores changed, a modified copy of current.network, in a majority of the clusters. If another client has
@@ -152,10 +153,10 @@ func (s *Store) write(ctx context.Context, current *mergedNetwork, changed *v1al
 }
 
 // writeReplica updates the spec and then the status of one cluster's copy, and creates the copy if it is missing. Each
-// patch requires the resourceVersion of the previous patch, so no other write can come between them.
+// patch requires the resourceVersion that the previous patch returned, so no other write can come between them.
 //
-// readGeneration is the generation that the caller has read. The spec patch may increase the generation, so an
-// observedGeneration equal to readGeneration is written as the copy's new generation.
+// readGeneration is the metadata.generation that the caller has read. An observedGeneration with that value means that
+// the spec has been observed. To keep that meaning, it is replaced with the copy's generation after the spec patch.
 func (s *Store) writeReplica(ctx context.Context, target *replica, desired, spec document, readGeneration int64) error {
 	if target.stored == nil {
 		object := &unstructured.Unstructured{Object: document{"apiVersion": desired["apiVersion"], "kind": desired["kind"], "spec": spec}}
@@ -175,6 +176,7 @@ func (s *Store) writeReplica(ctx context.Context, target *replica, desired, spec
 	if err := s.patchSpec(ctx, target, spec); err != nil {
 		return err
 	}
+	// status.wanted is the validator count that a run has accepted.
 	if status, _ := desired["status"].(map[string]any); status["wanted"] == int64(target.network.Spec.Validators) {
 		if err := s.releaseCountOwnership(ctx, target); err != nil {
 			return err
@@ -184,7 +186,7 @@ func (s *Store) writeReplica(ctx context.Context, target *replica, desired, spec
 		return nil
 	}
 	status := mapObservedGenerations(objectField(desired, "status"), func(_ string, observed int64) int64 {
-		if observed != readGeneration && target.nextStamp == "" {
+		if observed != readGeneration && target.nextStamp == "" { // with a single cluster, an older value stays valid
 			return observed
 		}
 		return generationIf(observed == readGeneration, target.network.Generation)

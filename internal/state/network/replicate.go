@@ -21,11 +21,15 @@ import (
 
 // This file writes a network that spans several Kubernetes clusters (its member clusters) to a majority of them. Each
 // cluster has a copy of the ValidatorNetwork. A copy's stamp is an annotation with the version of each section of its
-// spec; see stamp.go. The count is the desired number of validators.
+// spec; see stamp.go.
+//
+// A "count" is a desired number of validators. It is requested in spec.validators or spec.wanted, and is recorded in
+// status.wanted once a run (the Workflow or Job of an operation) has accepted it. A token is the fencing token of the
+// network's lock, which increases with each run.
 
-// Sync is like Get, but also replicates edits of the spec to a majority of the member clusters. It needs no lock. It
-// updates an outdated copy only if the previous call saw that copy unchanged, because another process may still be
-// writing to it.
+// Sync is like Get, but also replicates edits of the spec to a majority of the member clusters. It needs no lock. A
+// copy can look outdated merely because another process is still writing to it. Sync therefore repairs an outdated copy
+// only if it has not changed since the previous call.
 func (s *Store) Sync(ctx context.Context) (n *v1alpha1.ValidatorNetwork, err error) {
 	err = s.retryConflicts(ctx, func(ctx context.Context) error {
 		current, err := s.read(ctx)
@@ -116,8 +120,10 @@ func (s *Store) replicate(ctx context.Context, current *mergedNetwork, desired d
 		}
 		specs[c.cluster] = withCount(objectField(desired, "spec"), "validators", current.validatorsFor(&c, desired))
 		c.nextStamp = string(stamp)
-		// Write to an edited copy first. Suppose that a second edit made this write fail there, while the other copies
-		// got the new version. The second edit would then appear outdated, and would be discarded.
+		// If a user has edited this copy, write to it before the others, and give up on a conflict. A conflict means
+		// that the user has edited it a second time. If the other copies got the new stamp anyway, their version would
+		// be higher, and the next merge would discard the second edit as outdated. The source of the count is written
+		// first in the same way if no copy has a stamp yet.
 		if current.hasEdit(&c) || current.stampRevision == 0 && c.cluster == current.countSource.cluster {
 			if err := s.patchSpec(ctx, &c, specs[c.cluster]); apierrors.IsConflict(err) {
 				return nil, err
@@ -146,25 +152,25 @@ func (s *Store) evaluateWriteResults(ctx context.Context, current *mergedNetwork
 	written, code := &mergedNetwork{localReplica: current.localReplica}, fault.Transient
 	errs := []error{ctx.Err()} // not nil if ctx ended before all clusters had responded
 	var conflict error
-	for _, a := range results {
+	for _, result := range results {
 		switch {
-		case a.err == nil:
-			s.failingClusters.Delete(a.cluster)
-			s.reportDiscarded(ctx, current, a.cluster)
-			written.replicas = append(written.replicas, a)
-			if a.cluster == s.cluster || a.uid() == current.localReplica.uid() {
-				written.localReplica = a
+		case result.err == nil:
+			s.failingClusters.Delete(result.cluster)
+			s.reportDiscarded(ctx, current, result.cluster)
+			written.replicas = append(written.replicas, result)
+			if result.cluster == s.cluster || result.uid() == current.localReplica.uid() {
+				written.localReplica = result
 			}
-		case fault.HasCode(a.err, fault.LockLost):
-			return nil, a.err
-		case apierrors.IsConflict(a.err):
-			conflict = a.err
+		case fault.HasCode(result.err, fault.LockLost):
+			return nil, result.err
+		case apierrors.IsConflict(result.err):
+			conflict = result.err
 		default:
-			errs = append(errs, fmt.Errorf("cluster %s: %w", a.cluster, a.err))
-			if fault.HasCode(a.err, fault.Config) {
+			errs = append(errs, fmt.Errorf("cluster %s: %w", result.cluster, result.err))
+			if fault.HasCode(result.err, fault.Config) {
 				code = fault.Config
 			}
-			if _, alreadyLogged := s.failingClusters.Swap(a.cluster, true); !alreadyLogged {
+			if _, alreadyLogged := s.failingClusters.Swap(result.cluster, true); !alreadyLogged {
 				s.log.Warn("failed to update the ValidatorNetwork in a member cluster", "error", errs[len(errs)-1])
 			}
 		}
@@ -200,7 +206,8 @@ func (s *Store) reportDiscarded(ctx context.Context, current *mergedNetwork, clu
 		for _, name := range slices.Sorted(maps.Keys(current.sectionSources)) {
 			if c.isSectionEdited(name) && c.sections[name].digest != current.sectionSources[name].sections[name].digest {
 				field := strings.Replace(name, membershipSection, "wanted or spec.retired", 1)
-				note := fmt.Sprintf("an edit of spec.%s in cluster %s was discarded, because that field was also changed in another member; repeat the edit if it is still needed",
+				note := fmt.Sprintf(
+					"an edit of spec.%s in cluster %s was discarded, because that field was also changed in another member; repeat the edit if it is still needed",
 					field, cluster)
 				s.log.Warn(note)
 				_ = s.RecordEvent(ctx, current.network, EventWarning, v1alpha1.EventOverridden, "replicate", note) // the log has the same text
@@ -209,9 +216,9 @@ func (s *Store) reportDiscarded(ctx context.Context, current *mergedNetwork, clu
 	}
 }
 
-// withoutIgnoredCount replaces spec.wanted with the accepted count if a manifest wrote that field, because such a value
-// is ignored. If the value were replicated, Rollcall would be its field manager in the other copies, and it would take
-// effect there.
+// withoutIgnoredCount replaces spec.wanted with the accepted count if the field was set by applying a manifest.
+// Rollcall ignores such a value, and recognizes it by its field manager. In the other copies the field manager would be
+// Rollcall, so a replicated value would take effect there.
 func (r *mergedNetwork) withoutIgnoredCount(desired document) document {
 	spec := objectField(desired, "spec")
 	if spec["wanted"] != int64(r.network.Spec.Wanted) || ResolveDesiredCount(r.network, CountInputs{}).IgnoredManager == "" {
@@ -228,21 +235,22 @@ func (r *mergedNetwork) acceptedCount(desired document) int64 {
 	return cmp.Or(count, int64(r.network.Status.Wanted))
 }
 
-// validatorsFor returns the spec.validators to write to one copy. Whether that field is a request depends on its field
-// manager, and replication would make Rollcall the manager. A user's value therefore stays in its own cluster until a
-// run accepts it.
+// validatorsFor returns the spec.validators to write to one copy. Whether that field counts as a request to scale
+// depends on its field manager, and a replicated value would have Rollcall as its manager. A value that a user has set
+// therefore stays in the user's cluster until a run accepts it.
 func (r *mergedNetwork) validatorsFor(target *replica, desired document) int64 {
 	count, _ := objectField(desired, "spec")["validators"].(int64)
 	token, _ := objectField(desired, "spec")["token"].(int64)
 	accepted := r.acceptedCount(desired)
 	ownVersion := target.stamp.Sections[membershipSection]
 	sameVersion := target.stamp.Sections != nil && ownVersion.compare(r.countSource.stamp.Sections[membershipSection]) == 0
+	// A run raises spec.token when it accepts a count.
 	acceptsPlan := token > r.network.Spec.Token && count == accepted
 	switch {
 	case target.cluster == r.countSource.cluster, acceptsPlan, count != int64(r.network.Spec.Validators):
 		return count
 	case sameVersion && target.writtenAt("validators", excludeRunWrites) > 0:
-		count = int64(target.network.Spec.Validators)
+		count = int64(target.network.Spec.Validators) // keep the value that a user or a manifest has set in this copy
 	default:
 		count = cmp.Or(accepted, count)
 	}
@@ -252,7 +260,7 @@ func (r *mergedNetwork) validatorsFor(target *replica, desired document) int64 {
 	return count
 }
 
-// withCount returns a spec with a field set, or removed for 0.
+// withCount returns a copy of spec in which field is set to count. If count is 0, the field is removed.
 func withCount(spec document, field string, count int64) document {
 	spec = maps.Clone(spec)
 	spec[field] = count

@@ -15,13 +15,14 @@ import (
 // Argo and Kubernetes retry a run (a Workflow or Job) after a transient failure. This file keeps the conditions from
 // asking for a user's action while such a retry is still expected.
 
-// ReasonRetrying is the reason of Reconciling between two attempts of a run.
+// ReasonRetrying is the reason of the Reconciling condition between two attempts of a run.
 const ReasonRetrying = v1alpha1.ReasonRetrying
 
 // retryLimits is how often the WorkflowTemplates and CronJobs retry after a transient failure, by kind of run.
 var retryLimits = map[string]int32{"Workflow": 2, "Job": 3}
 
-// retryTimeout exceeds the longest backoff before a retry plus the time to start its pod.
+// retryTimeout is how long after a failure a retry is still expected. It exceeds the longest backoff before a retry
+// plus the time to start its pod.
 const retryTimeout = 2 * time.Minute
 
 // countEarlierAttempts returns how often the same run has already begun this operation without success.
@@ -31,7 +32,7 @@ func countEarlierAttempts(n *v1alpha1.ValidatorNetwork, op v1alpha1.Operation) i
 	}
 	for _, earlier := range OperationsNewestFirst(n) {
 		switch {
-		case earlier.Run.UID != op.Run.UID:
+		case earlier.Run.UID != op.Run.UID: // skip the operations of other runs
 		case earlier.Type != op.Type || earlier.Phase == v1alpha1.OperationSucceeded:
 			return 0
 		default:
@@ -41,15 +42,16 @@ func countEarlierAttempts(n *v1alpha1.ValidatorNetwork, op v1alpha1.Operation) i
 	return 0
 }
 
-// ExpectRetry is called after FailOperation for a transient failure. If the run has a retry left, it replaces the
-// Stalled condition with Reconciling, because no user has to act.
+// ExpectRetry is called after FailOperation for a transient failure. If the run has a retry left, it clears the Stalled
+// condition and sets Reconciling, because no user has to act.
 func ExpectRetry(n *v1alpha1.ValidatorNetwork) {
 	op := n.Status.LastOperation
 	if op.Retries >= retryLimits[op.Run.Kind] {
 		return
 	}
 	message := fmt.Sprintf("%s %s retries %s", op.Run.Kind, op.Run.Name, op.Type)
-	setConditionWithAdvice(n, v1alpha1.ConditionReconciling, true, ReasonRetrying, remedy.New("%s after a transient failure: %s", message, AdviceFromMessage(n, op.Message)))
+	setConditionWithAdvice(n, v1alpha1.ConditionReconciling, true, ReasonRetrying,
+		remedy.New("%s after a transient failure: %s", message, AdviceFromMessage(n, op.Message)))
 	if !stallForTransitions(n) {
 		setCondition(n, v1alpha1.ConditionStalled, false, ReasonRetrying, message)
 	}

@@ -12,26 +12,29 @@ import (
 
 // This file maintains two lists of pod template revisions, which decide whether a chain node can be rolled back.
 // status.provenRevisions has the revision with which each chain node last worked. status.supersededRevisions has the
-// revisions that may no longer be able to open a node's database, because a newer revision may have migrated it.
+// revisions that must not run again, because a newer revision might have migrated the database to a format that they
+// cannot open.
 //
-// A transition is the status record of a pod restart in progress.
+// A transition is the status record of a pod restart in progress. An ordinal is a chain node's index in the network.
 
 // maxRevisions is the CRD's limit for each list of revisions.
 const maxRevisions = 32
 
-// MayMigrateData reports whether a transition deploys a revision that may migrate the database, so that the previous
-// revision cannot open it. t may be nil.
+// MayMigrateData reports whether a transition deploys a revision that might migrate the database, so that the previous
+// revision could not open it. A user declares that risk by requesting a restart without rollback. The result is false
+// for a nil t.
 func MayMigrateData(t *v1alpha1.Transition) bool {
 	return transition.TestsNewRevision(t) && t.NoRollback
 }
 
-// recordProvenRevision records the revision with which a node works. migrated is true if its previous revision must not run again.
-func recordProvenRevision(n *v1alpha1.ValidatorNetwork, node, previous, revision string, migrated bool) {
+// recordProvenRevision records the revision with which a chain node works. migrated is true if that revision might have
+// migrated the database, so that the previous revision must not run again.
+func recordProvenRevision(n *v1alpha1.ValidatorNetwork, nodeName, previous, revision string, migrated bool) {
 	status := &n.Status
 	if status.ProvenRevisions == nil {
 		status.ProvenRevisions = map[string]string{}
 	}
-	status.ProvenRevisions[node] = revision
+	status.ProvenRevisions[nodeName] = revision
 	if previous == "" || previous == revision {
 		return
 	}
@@ -42,8 +45,9 @@ func recordProvenRevision(n *v1alpha1.ValidatorNetwork, node, previous, revision
 	}
 }
 
-// savePreviousRevision saves the revision that a node ran before its pending restart. Only the current transition
-// records that revision, and next is about to replace the transition.
+// savePreviousRevision is called before next replaces a node's current transition. If the current transition goes from
+// revision A to B, and next starts from B, the status would lose its only record of A. The function therefore saves A
+// as the node's proven revision, unless the node already has a proven revision.
 func savePreviousRevision(n *v1alpha1.ValidatorNetwork, ordinal int, next *v1alpha1.Transition) {
 	current := TransitionOf(n, ordinal)
 	if !transition.TestsNewRevision(current) || next == nil || next.FromRevision != current.ToRevision {
@@ -53,6 +57,8 @@ func savePreviousRevision(n *v1alpha1.ValidatorNetwork, ordinal int, next *v1alp
 		const noPrevious, migrated = "", false
 		recordProvenRevision(n, name, noPrevious, current.FromRevision, migrated)
 	}
+	// An upgrade or a recovery of a halted chain takes over, so the current transition is never completed. Record now
+	// that its old revision must not run again.
 	if MayMigrateData(current) && transition.TraitsOf(next).RestartsAtHalt {
 		n.Status.SupersededRevisions = withNewest(n.Status.SupersededRevisions, current.FromRevision)
 	}
@@ -64,14 +70,14 @@ func savePreviousRevision(n *v1alpha1.ValidatorNetwork, ordinal int, next *v1alp
 func observeRevisions(n *v1alpha1.ValidatorNetwork, observed *census.Census) {
 	for _, nodes := range [][]census.Validator{observed.Validators, observed.AuxiliaryNodes} {
 		for _, node := range nodes {
-			unit, name := observed.NodeStates.ByOrdinal[node.Ordinal], observed.NodeStates.Layout.Name(node.Ordinal)
+			state, name := observed.NodeStates.ByOrdinal[node.Ordinal], observed.NodeStates.Layout.Name(node.Ordinal)
 			switch stored := n.Status.ProvenRevisions[name]; {
-			case stored == unit.PodRevision, unit.ClusterErr != nil, TransitionOf(n, node.Ordinal) != nil:
-			case unit.Pod == nil && !unit.ExpectsPod:
+			case stored == state.PodRevision, state.ClusterErr != nil, TransitionOf(n, node.Ordinal) != nil: // already recorded, unknown, or still restarting
+			case state.Pod == nil && !state.ExpectsPod:
 				delete(n.Status.ProvenRevisions, name)
-			case unit.PodRevision != "" && isNodeWorking(observed, node):
+			case state.PodRevision != "" && isNodeWorking(observed, node):
 				const migrated = false
-				recordProvenRevision(n, name, stored, unit.PodRevision, migrated)
+				recordProvenRevision(n, name, stored, state.PodRevision, migrated)
 			}
 		}
 	}

@@ -9,15 +9,17 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
 
-// This file maintains status.rollouts. Each record tracks one change of the pod templates, as the set of revisions that
-// it produced; there are several if the validators have separate workloads. A revision is in at most one record. A
-// change is accepted when it is requested, proven once a validator signs with it, and failed if a validator did not
-// sign with it.
+// This file maintains status.rollouts. Each record tracks one change of the pod templates, and lists the template
+// revisions that the change produced. A change produces several revisions if the validators have separate workloads. A
+// revision is in at most one record.
+//
+// A record's state is Accepted when the change is requested. It becomes Proven when a validator signs blocks with the
+// new template, or Failed when a validator does not.
 
 // maxRollouts is the CRD's limit for status.rollouts.
 const maxRollouts = 1000
 
-// RolloutOf returns the record of the change that has a revision, or nil.
+// RolloutOf returns the record that lists the given revision, or nil.
 func RolloutOf(n *v1alpha1.ValidatorNetwork, revision string) *v1alpha1.Rollout {
 	for i, rollout := range n.Status.Rollouts {
 		if _, found := slices.BinarySearch(rollout.Revisions, revision); found {
@@ -27,13 +29,14 @@ func RolloutOf(n *v1alpha1.ValidatorNetwork, revision string) *v1alpha1.Rollout 
 	return nil
 }
 
-// IsRevisionFailed reports whether a revision belongs to a change with which a validator did not sign.
+// IsRevisionFailed reports whether a revision belongs to a failed change: a validator was restarted with it, and did
+// not sign.
 func IsRevisionFailed(n *v1alpha1.ValidatorNetwork, revision string) bool {
 	rollout := RolloutOf(n, revision)
 	return rollout != nil && rollout.State == v1alpha1.RolloutFailed || slices.Contains(n.Status.FailedRevisions, revision)
 }
 
-// IsRevisionIrreversible reports whether a revision was requested without rollback.
+// IsRevisionIrreversible reports whether a revision belongs to a change for which the user has disabled the rollback.
 func IsRevisionIrreversible(n *v1alpha1.ValidatorNetwork, revision string) bool {
 	rollout := RolloutOf(n, revision)
 	return rollout != nil && rollout.Irreversible
@@ -45,12 +48,12 @@ func AcceptRollout(n *v1alpha1.ValidatorNetwork, revisions []string, irreversibl
 	editRollouts(n, revisions, func(r *v1alpha1.Rollout) { r.Irreversible = r.Irreversible || irreversible })
 }
 
-// FailRollout records revisions with which a validator did not sign. The first revision is the one that this validator
-// ran.
+// FailRollout marks the revisions of a change as failed, because a validator did not sign after its restart. The first
+// argument in revisions must be the revision that this validator ran.
 func FailRollout(n *v1alpha1.ValidatorNetwork, revisions ...string) {
 	editRollouts(n, revisions, func(r *v1alpha1.Rollout) { r.State = v1alpha1.RolloutFailed })
-	// status.failedRevisions is kept after the record is removed. It identifies a failed template that is applied again
-	// after its rollback.
+	// The record in status.rollouts is pruned after the rollback. status.failedRevisions stays, so that the failed
+	// template is recognized if it is applied again.
 	for _, revision := range slices.Backward(revisions) {
 		n.Status.FailedRevisions = withNewest(n.Status.FailedRevisions, revision)
 	}
@@ -71,8 +74,8 @@ func MarkRevisionProvenOnFollower(n *v1alpha1.ValidatorNetwork, revision string)
 	MarkRevisionProven(n, revision)
 }
 
-// editRollouts applies edit to the records of exactly these revisions. If a record also has other revisions, it is
-// split in two. The revisions without a record get a new record.
+// editRollouts applies edit to the given revisions, and to no others. If edit changes a record that also lists other
+// revisions, the record is split in two. The revisions without a record get a new record.
 func editRollouts(n *v1alpha1.ValidatorNetwork, revisions []string, edit func(*v1alpha1.Rollout)) {
 	chosen := sets.New(revisions...).Delete("")
 	var rollouts []v1alpha1.Rollout
@@ -99,11 +102,11 @@ func pruneRollouts(n *v1alpha1.ValidatorNetwork, workloads *workload.NodeStates)
 		return
 	}
 	used, inProgress := sets.New[string](), sets.New[string]()
-	for ordinal, unit := range workloads.ByOrdinal {
-		used.Insert(unit.PodRevision, unit.TemplateRevision)
-		podMissing := unit.ExpectsPod && unit.Pod == nil
-		if unit.IsOutdated || podMissing || TransitionOf(n, ordinal) != nil {
-			inProgress.Insert(unit.PodRevision, unit.TemplateRevision)
+	for ordinal, state := range workloads.ByOrdinal {
+		used.Insert(state.PodRevision, state.TemplateRevision)
+		podMissing := state.ExpectsPod && state.Pod == nil
+		if state.IsOutdated || podMissing || TransitionOf(n, ordinal) != nil {
+			inProgress.Insert(state.PodRevision, state.TemplateRevision)
 		}
 	}
 	var kept []v1alpha1.Rollout

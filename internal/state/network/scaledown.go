@@ -1,8 +1,9 @@
 package network
 
 import (
-	appsv1 "k8s.io/api/apps/v1"
 	"slices"
+
+	appsv1 "k8s.io/api/apps/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
@@ -23,7 +24,8 @@ func NeedsScaleDown(n *v1alpha1.ValidatorNetwork, order roster.Layout, sharedSet
 			status := chain.Status(entry.State)
 			return !status.IsStaked() && status != chain.Moved || order.IsRetired(int(entry.Ordinal))
 		})
-		if len(counted) > 0 && desired > len(counted) { // replacements join before the retired validators leave
+		// If validators are missing, a scale-up comes first: new validators join before the retired validators leave.
+		if len(counted) > 0 && desired > len(counted) {
 			return false
 		}
 		return tooManyBonded || desired < len(counted)

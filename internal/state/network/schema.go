@@ -15,13 +15,14 @@ import (
 // stores the result.
 type SchemaUpgrade func(object map[string]any) bool
 
-// SchemaUpgrades are applied to every object that is read, oldest first. The schema has not changed yet. The only entry
-// keeps status.roster, the list of validators, in the order of spec.workload.names.
+// SchemaUpgrades are applied, in this order, to every object that is read. Add new upgrades at the end. The schema has
+// not changed yet, so the only upgrade is not a real conversion: it keeps status.roster, the list of validators, in the
+// order of spec.workload.names.
 var SchemaUpgrades = []SchemaUpgrade{renumberRoster}
 
-// renumberRoster sets the ordinal of each entry in status.roster to the index of its name in spec.workload.names.
-// Validators that are no longer listed there come after the listed validators, in their previous order. They are
-// dropped once they have neither a stake nor a restart in progress.
+// renumberRoster sets the ordinal of each entry in status.roster to the index of its name in spec.workload.names. A
+// validator whose name was removed from that list is numbered after the listed validators, and such validators keep
+// their relative order. Its entry is dropped once it has neither a stake nor a pod restart in progress.
 func renumberRoster(object map[string]any) (changed bool) {
 	names, _, _ := unstructured.NestedStringSlice(object, "spec", "workload", "names")
 	field, _, _ := unstructured.NestedFieldNoCopy(object, "status", "roster")

@@ -9,15 +9,16 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// This file reports a key mismatch: a validator's Secret that holds another consensus key than the validator signs
-// with. A new pod would load that key, and would not sign.
+// This file reports a key mismatch: the consensus key in a validator's Secret differs from the key that the validator
+// signs with. A new pod would load that key, and would not sign.
 
-// RecordSecretKeys records the mismatch that was observed in each validator's Secret, by the validator's index
-// (ordinal). It reports whether the status has changed.
+// RecordSecretKeys records the key mismatches in status.roster. observed maps a validator's index (ordinal) to the new
+// value of RosterEntry.KeyMismatch, which is empty if the Secret has the right key. It reports whether the status has
+// changed.
 func RecordSecretKeys(n *v1alpha1.ValidatorNetwork, observed map[int]string) (changed bool) {
-	for ordinal, key := range observed {
-		if entry := RosterEntryOf(n, ordinal); entry != nil && entry.KeyMismatch != key {
-			entry.KeyMismatch = key
+	for ordinal, mismatch := range observed {
+		if entry := RosterEntryOf(n, ordinal); entry != nil && entry.KeyMismatch != mismatch {
+			entry.KeyMismatch = mismatch
 			changed = true
 		}
 	}
@@ -36,8 +37,8 @@ func SetKeyMismatch(n *v1alpha1.ValidatorNetwork, findings []census.Finding) (ch
 }
 
 // ClearStallForKeyMismatch clears a Stalled condition that a failed run has set, so that SetKeyMismatch can replace it.
-// Call it if key mismatches are the only difference from the desired state. The old condition would have been cleared
-// if there were no difference at all, and its advice does not mention the Secret.
+// Call it if key mismatches are the only difference from the desired state. The run's failure is then no longer
+// relevant, and its message would hide the real problem, because it does not mention the Secret.
 func ClearStallForKeyMismatch(n *v1alpha1.ValidatorNetwork) {
 	stalled := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionStalled)
 	if stalled != nil && stalled.Status == metav1.ConditionTrue && stalled.Reason != v1alpha1.ReasonKeyMismatch {

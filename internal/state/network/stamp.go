@@ -28,7 +28,7 @@ const membershipSection = "wanted"
 // stamp is the content of the annotation: the version of each section, by name.
 type stamp struct {
 	Sections map[string]version `json:"sections"`
-	// SinceRevision is the status revision from which a copy has had this stamp.
+	// SinceRevision is the value of status.revision, a counter of status writes, at which this stamp took effect.
 	SinceRevision int64 `json:"since"`
 }
 
@@ -36,7 +36,7 @@ type stamp struct {
 // revision.
 type version struct {
 	Token    int64  `json:"token,omitempty"`
-	Revision int64  `json:"revision"`
+	Revision int64  `json:"revision"`         // counts the changes of this section; unrelated to status.revision
 	Digest   string `json:"digest,omitempty"` // empty for an absent section
 }
 
@@ -44,7 +44,9 @@ func (v version) compare(other version) int {
 	return cmp.Or(cmp.Compare(v.Token, other.Token), cmp.Compare(v.Revision, other.Revision))
 }
 
-// stampOf returns a copy's stamp. It is zero if there is none, or if it was applied from an exported manifest.
+// stampOf returns a copy's stamp. The result is zero if there is no stamp. It is also zero if the annotation was set by
+// applying a manifest, because that manifest was then exported from a cluster, and its stamp says nothing about this
+// copy.
 func stampOf(n *v1alpha1.ValidatorNetwork) (s stamp) {
 	writers := fieldmanager.Writers(n.ManagedFields, "metadata", "annotations", stampAnnotation)
 	if !isSetDeliberately(writers) || json.Unmarshal([]byte(n.Annotations[stampAnnotation]), &s) != nil {
@@ -112,8 +114,9 @@ func (r *mergedNetwork) nextStamp(desired document) stamp {
 		if source := r.sectionSources[name]; source != nil {
 			sectionVersion = source.stamp.Sections[name]
 		}
-		// A higher token in the spec means that a run has just accepted a number of validators. That supersedes earlier
-		// requests in other clusters, so it gets a new version even if the number is the same.
+		// A higher token in the spec means that a run has just accepted a number of validators. That number supersedes
+		// earlier requests in other clusters, so the membership section gets a new version even if the number is the
+		// same.
 		acceptsPlan := name == membershipSection && specToken > r.network.Spec.Token
 		if acceptsPlan || sectionVersion.Revision == 0 || sectionVersion.Digest != sections[name].digest {
 			sectionVersion = version{

@@ -11,9 +11,10 @@ import (
 )
 
 // This file stores transitions. A transition is the record of a pod restart in progress, kept in the status so that a
-// later run can finish the restart. Each kind of chain node has its own place for it: a validator in its entry of
-// status.roster, a redundant node of a validator in that entry's reportAdditionalNodes, and a follower (a non-validator node,
-// such as a sentry) in status.followers. An ordinal is a chain node's index in the network.
+// later run can finish the restart. Where it is stored depends on the kind of chain node. A validator's transition is
+// in its entry of status.roster. The transition of a redundant node (an additional node that shares a validator's
+// remote signer) is in the FurtherNodes of that validator's entry. The transition of a follower (a non-validator node,
+// such as a sentry) is in status.followers. An ordinal is a chain node's index in the network.
 
 // TransitionOf returns a copy of a chain node's transition; nil if there is none.
 func TransitionOf(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.Transition {
@@ -24,7 +25,7 @@ func TransitionOf(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.Transitio
 	switch {
 	case entry == nil:
 		return nil
-	case !roster.IsAuxiliary(ordinal):
+	case !roster.IsAuxiliary(ordinal): // a validator's main node
 		return entry.Transition.DeepCopy()
 	}
 	for _, node := range entry.FurtherNodes {
@@ -100,15 +101,16 @@ func CompleteTransition(n *v1alpha1.ValidatorNetwork, workloads *workload.NodeSt
 	if t == nil {
 		return
 	}
-	// The pod need not be ready: a node whose key has moved to another network may not start.
-	if unit, name := workloads.ByOrdinal[ordinal], workloads.Layout.Name(ordinal); workload.IsReady(unit.Pod) {
+	// A transition can complete without a ready pod, because a node whose key has moved to another network might be
+	// unable to start. Only a ready pod shows that its revision works.
+	if state, name := workloads.ByOrdinal[ordinal], workloads.Layout.Name(ordinal); workload.IsReady(state.Pod) {
 		previous := cmp.Or(n.Status.ProvenRevisions[name], t.FromRevision)
 		if MayMigrateData(t) {
 			previous = t.FromRevision
 		}
-		recordProvenRevision(n, name, previous, unit.PodRevision, MayMigrateData(t))
+		recordProvenRevision(n, name, previous, state.PodRevision, MayMigrateData(t))
 	}
-	if t.ToKey != "" {
+	if t.ToKey != "" { // the transition has recorded the new pod's key, and whether a remote signer holds it
 		RosterEntryOf(n, ordinal).RemoteSigner = t.RemoteSigner
 	}
 	SetTransition(n, ordinal, nil)

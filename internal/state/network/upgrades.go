@@ -22,7 +22,7 @@ const (
 )
 
 // SetUpgradeEntry adds an entry to spec.upgrades, or replaces the entry with the same name. Like an edit by a user, it
-// needs no lock, because a run that holds the lock picks up the entry.
+// needs no lock, because an operation that is running under the lock notices the new entry by itself.
 func (s *Store) SetUpgradeEntry(ctx context.Context, entry v1alpha1.UpgradeSpec) (*v1alpha1.ValidatorNetwork, error) {
 	before, err := s.Get(ctx)
 	if err != nil {
@@ -66,7 +66,7 @@ func (s *Store) RemoveUpgradeEntry(ctx context.Context, name string) error {
 	return err
 }
 
-// SetUpgradeRecord adds an upgrade to status.upgrades, or replaces the record with its name.
+// SetUpgradeRecord adds an upgrade to status.upgrades, or replaces the record with the same name.
 func SetUpgradeRecord(n *v1alpha1.ValidatorNetwork, record v1alpha1.UpgradeStatus) {
 	if existing := UpgradeRecord(n, record.Name); existing != nil {
 		*existing = *record.DeepCopy()
@@ -77,8 +77,8 @@ func SetUpgradeRecord(n *v1alpha1.ValidatorNetwork, record v1alpha1.UpgradeStatu
 }
 
 // SetUpgradeUnprepared sets the UpgradeUnprepared condition, and reports whether it changed. An empty reason clears it.
-// With ReasonCosmovisor the condition is false, because Cosmovisor carries out the upgrade, but it still has the
-// message.
+// ReasonCosmovisor is a special case: Cosmovisor carries out the upgrade, so the condition is set to false, but it
+// still shows the reason and the message.
 func SetUpgradeUnprepared(n *v1alpha1.ValidatorNetwork, reason string, message remedy.Advice) bool {
 	current := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionUpgradeUnprepared)
 	wasSet := current != nil && (current.Status == metav1.ConditionTrue || current.Reason == v1alpha1.ReasonCosmovisor)
@@ -95,7 +95,7 @@ func SetUpgradeUnprepared(n *v1alpha1.ValidatorNetwork, reason string, message r
 	return true
 }
 
-// UpgradeEntry returns the entry of spec.upgrades with a name, or nil.
+// UpgradeEntry returns the entry of spec.upgrades with the given name, or nil.
 func UpgradeEntry(n *v1alpha1.ValidatorNetwork, name string) *v1alpha1.UpgradeSpec {
 	if i := slices.IndexFunc(n.Spec.Upgrades, func(u v1alpha1.UpgradeSpec) bool { return u.Name == name }); i >= 0 {
 		return &n.Spec.Upgrades[i]
@@ -103,7 +103,7 @@ func UpgradeEntry(n *v1alpha1.ValidatorNetwork, name string) *v1alpha1.UpgradeSp
 	return nil
 }
 
-// UpgradeRecord returns the record of status.upgrades with a name, or nil.
+// UpgradeRecord returns the record of status.upgrades with the given name, or nil.
 func UpgradeRecord(n *v1alpha1.ValidatorNetwork, name string) *v1alpha1.UpgradeStatus {
 	if i := slices.IndexFunc(n.Status.Upgrades, func(u v1alpha1.UpgradeStatus) bool { return u.Name == name }); i >= 0 {
 		return &n.Status.Upgrades[i]

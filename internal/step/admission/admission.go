@@ -1,8 +1,12 @@
 // Package admission decides whether a run may stop or start a chain node's pod.
 //
-// Package gate performs every stop and start, and first runs the checks of this package. Plans and dry runs run the
-// same checks for the stops and starts that they foresee. A check applies to every purpose of a stop or start, unless
-// it has a waiver that gives a reason. A new check therefore reaches all operations, and a new purpose gets all checks.
+// A chain node is a validator or another full node. Package gate performs every stop and start, and first runs the
+// checks of this package. Plans and dry runs run the same checks for the stops and starts that they foresee.
+//
+// Each stop or start has a Purpose, such as a rollback. A check applies to every purpose, unless it has a waiver for
+// that purpose: a written reason why skipping it is safe. A new check therefore applies to all operations, and a new
+// purpose gets all checks.
+//
 // The package is unrelated to Kubernetes admission control.
 package admission
 
@@ -28,9 +32,9 @@ const (
 	Rollback          Purpose = "rollback"   // the return to the previous revision
 	Reconnect         Purpose = "redial"     // the restart of a node that is cut off, stuck, or waits for its signer
 	KeyChange         Purpose = "key change" // a key rotation, or a move of the key to another signer
-	Move              Purpose = "move"       // a node whose validator moves between clusters or networks
+	Move              Purpose = "move"       // the move of a validator to another cluster or network
 	Resync            Purpose = "resync"     // the replacement of the chain data
-	Upgrade           Purpose = "upgrade"    // the new binary at the height, or the previous binary below it
+	Upgrade           Purpose = "upgrade"    // the switch to the new binary at the upgrade height, or back to the old binary before that height
 	Recovery          Purpose = "recovery"   // the restart of a halted chain
 	SurplusPodRemoval Purpose = "surplus"    // the deletion of a pod right before a scale-down removes it
 	Scaling           Purpose = "scaling"    // a change of the number of validator pods
@@ -44,7 +48,9 @@ type Action int
 
 // The actions.
 const (
+	// Stop ends a pod without creating another.
 	Stop Action = 1 << iota
+	// Start creates a pod for a node that has none.
 	Start
 	// Replace is the deletion of a pod that its controller recreates.
 	Replace = Stop | Start
@@ -63,20 +69,22 @@ type Subject struct {
 	// PlannedTransition is the transition (the status record of a restart in progress) that the run would write. If it is nil,
 	// the checks use the recorded transition.
 	PlannedTransition *v1alpha1.Transition
-	// Plan is nil right before the action, and set while the action is planned.
+	// Plan is set if the checks run during planning. It is nil if they run right before the action.
 	Plan *Plan
 }
 
-// Plan holds the inputs that exist only during planning. The checks store the key that they accept in Subject.PlannedTransition.
+// Plan holds the inputs that exist only during planning. At that stage, the checks also store the consensus key that
+// they accept in Subject.PlannedTransition.
 type Plan struct {
-	// Census is the snapshot of the pods and the chain. A restart and a resync need it. Other operations may be planned
-	// when no snapshot is possible.
+	// Census is the snapshot of the pods and the chain. A restart and a resync need it. It can be nil for an operation
+	// that is also planned while the chain is halted, such as an upgrade.
 	Census *census.Census
 	// Restart is the input of package restartcheck. It lists the checks that the operation skips.
 	Restart restartcheck.Restart
 	// NextUpgrade is the chain's next upgrade; zero if there is none.
 	NextUpgrade chain.Upgrade
-	// RevisionChecked is true if the operation has checked the revision by rules of its own, as for a resync past an upgrade.
+	// RevisionChecked is true if the operation has checked the revision by rules of its own. An example is a resync
+	// whose new data is from after a chain upgrade.
 	RevisionChecked bool
 }
 
@@ -92,8 +100,8 @@ func (w Waivers) IsRequiredFor(p Purpose) bool { return w[p] == "" }
 
 // Check is one precondition of a stop or a start.
 type Check struct {
-	// Action limits the check to the actions that include this action: a check of Stop also applies to Replace. The
-	// zero value selects every action.
+	// Action selects the actions to which the check applies. A check of Stop or of Start also applies to Replace, which
+	// includes both. The zero value selects every action.
 	Action Action
 	// Verify returns nil if the precondition holds, a fault.Refused with advice if it does not, and a fault.Transient
 	// if the result is unknown.

@@ -14,15 +14,19 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/transition"
 )
 
-// This file lists the checks that precede the stop or start of a chain node's pod. Each check names the purposes that
-// may skip it (its waivers), with the reason why that is safe. A transition is the status record of a pod restart in
-// progress, and a census is a snapshot of the pods and the chain.
+// This file lists the checks that precede the stop or start of a chain node's pod. Each check has waivers: the purposes
+// of a stop or start that skip it, each with the reason why that is safe. The reasons are documentation for the reader.
+// A transition is the status record of a pod restart in progress, and a census is a snapshot of the pods and the chain.
+// The roster is status.roster, the recorded state of each validator. A follower is a non-validator node. When a key
+// moves, the source is the node that gives it up, and it is fenced by preventing it from starting with that key again.
 
 // Reasons that several waivers share.
 const (
 	// checkedByPlan is a special reason: the check still runs during planning, and is only not repeated right before
 	// the action.
-	checkedByPlan             = "the plan has made this check, with the exceptions of its operation"
+	checkedByPlan = "the plan has made this check, with the exceptions of its operation"
+
+	// The other reasons have no special effect.
 	rollbackIsBestOption      = "the previous revision is the node's best chance in any case"
 	validatorHasLeftSet       = "the validator has left the consensus set, and the chain records that"
 	keyAcceptedByPlan         = "the plan has accepted the key, and the transition records it"
@@ -42,8 +46,8 @@ var Checks = []Check{
 		Upgrade: chainMayBeHalted, Recovery: chainMayBeHalted, KeyChange: "a follower has no key to change",
 	}},
 	{Action: Replace, Verify: checkPodCanStart, Waivers: Waivers{
-		Restart: checkedByPlan, KeyChange: checkedByPlan, Resync: checkedByPlan, Upgrade: checkedByPlan, Recovery: checkedByPlan, Rollback: rollbackIsBestOption,
-		SurplusPodRemoval: noNewPodNeeded,
+		Restart: checkedByPlan, KeyChange: checkedByPlan, Resync: checkedByPlan, Upgrade: checkedByPlan, Recovery: checkedByPlan,
+		Rollback: rollbackIsBestOption, SurplusPodRemoval: noNewPodNeeded,
 	}},
 	{Action: Replace, Verify: checkRevision, OnlyInPlan: true, Waivers: Waivers{Upgrade: revisionChosenByOperation, Recovery: revisionChosenByOperation}},
 	{Action: Start, Verify: checkIntendedKey, OnlyInPlan: true, Waivers: Waivers{
@@ -80,6 +84,7 @@ var ImagePullWaivers = Waivers{
 	Move:      noNewPodNeeded, SurplusPodRemoval: noNewPodNeeded, Scaling: noNewPodNeeded,
 }
 
+// dataWaivers are the waivers of the check that the chain data survives the restart.
 var dataWaivers = Waivers{
 	Rollback:          "the previous revision has the data",
 	Resync:            "the data is replaced",
@@ -105,8 +110,8 @@ func checkFollowerIdentity(_ context.Context, subject Subject) error {
 func checkIntendedKey(ctx context.Context, subject Subject) error {
 	s := subject.Session
 	switch subject.Purpose {
-	// During an upgrade, only the checks below stop the run. Any other key problem only keeps this node's pod from
-	// being replaced, and must not delay the other nodes.
+	// An error here stops the whole upgrade, so this case checks only the problems that justify that. Any other key
+	// problem is found right before this node's pod is replaced, and then does not delay the other nodes.
 	case Upgrade:
 		if s.Layout.SharesSigner(subject.Ordinal) {
 			if err := CheckNoSecondSigner(ctx, s, subject.Ordinal); err != nil {
@@ -123,19 +128,20 @@ func checkIntendedKey(ctx context.Context, subject Subject) error {
 	return CheckAndRecordKey(ctx, s, subject.Plan.Census, *subject.Plan.Census.Get(subject.Ordinal), subject.PlannedTransition)
 }
 
-// checkKeyNotInUseElsewhere returns an error if the node's Secret has a private key with which another process may
+// checkKeyNotInUseElsewhere returns an error if the node's Secret has a private key with which another process might
 // sign.
 func checkKeyNotInUseElsewhere(ctx context.Context, subject Subject) error {
 	if subject.Plan != nil && subject.Purpose != Scaling { // during planning, checkIntendedKey decides which key the operation accepts
 		return nil
 	}
 	s, entry := subject.Session, network.RosterEntryOf(subject.Session.Network, subject.Ordinal)
+	// Without a recorded key there is nothing to compare. Tests can disable this safety check by the name "restart-key".
 	if entry == nil || entry.Address == "" || control.Disabled("restart-key") {
 		return nil
 	}
 	// A missing or unreadable Secret does not fail this check. docs/development/spec/unanswered-checks.md explains why.
-	address, remote, err := ReadSecretKey(ctx, s, subject.Ordinal)
-	switch hasPrivateKey := err == nil && !remote; {
+	address, publicKeyOnly, err := ReadSecretKey(ctx, s, subject.Ordinal)
+	switch hasPrivateKey := err == nil && !publicKeyOnly; {
 	case fault.HasCode(err, fault.Transient):
 		return err
 	case !hasPrivateKey, transitionAcceptsKey(subject.transition(), address):
@@ -157,9 +163,9 @@ func checkKeyUsable(ctx context.Context, subject Subject) error {
 	return CheckAndRecordKeyFromStatus(ctx, subject.Session, subject.Units, subject.Ordinal, &v1alpha1.Transition{})
 }
 
-// checkKeyMounted returns an error if the next pod would not mount the validator's key. The plan has made this check,
-// but the pod template may have changed since. The check is skipped if the subject has no workloads (Units), because
-// such a start resumes a node that the same operation has stopped or moved.
+// checkKeyMounted returns an error if the next pod would not mount the validator's key. Planning has already made this
+// check, but the pod template might have changed since. The check is skipped if the subject has no workloads (Units),
+// because such a start resumes a node that the same operation has stopped or moved.
 func checkKeyMounted(ctx context.Context, subject Subject) error {
 	if subject.Units == nil {
 		return nil
@@ -168,7 +174,7 @@ func checkKeyMounted(ctx context.Context, subject Subject) error {
 	if subject.Action == Start {
 		return checker.RequireFirstPodHasKey(ctx, subject.Ordinal)
 	}
-	if subject.Plan != nil { // checkPodCanStart includes this check, with the exceptions of the operation
+	if subject.Plan != nil { // checkPodCanStart includes this check during planning, unless the operation skips it
 		return nil
 	}
 	result, err := checker.Check(ctx, restartcheck.KeyMountCheck, restartcheck.Restart{Ordinal: subject.Ordinal, Revision: subject.Revision})
@@ -184,7 +190,8 @@ func checkPodCanStart(ctx context.Context, subject Subject) error {
 	return subject.Session.RestartChecker(subject.Units).RequireRestartable(ctx, restart)
 }
 
-// requireDataSurvives repeats the check that the chain data survives the restart, because no later step could undo a loss.
+// requireDataSurvives returns an error if the restart would lose the chain data. Unlike checkPodCanStart, it is always
+// repeated right before the deletion, because no later step could undo a loss.
 func requireDataSurvives(ctx context.Context, subject Subject) error {
 	result, err := CheckDataSurvives(ctx, subject)
 	return cmp.Or(err, result.Err())

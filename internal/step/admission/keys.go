@@ -25,6 +25,7 @@ import (
 // That happens when a user has prepared the Secret for a key rotation, or for a move to another signer.
 func CheckAndRecordKey(ctx context.Context, s *step.Session, observed *census.Census, validator census.Validator, restart *v1alpha1.Transition) error {
 	entry := network.RosterEntryOf(s.Network, validator.Ordinal)
+	// Without a recorded key there is nothing to compare. Tests can disable this safety check by the name "restart-key".
 	if entry == nil || entry.Address == "" || control.Disabled("restart-key") {
 		return nil
 	}
@@ -37,7 +38,7 @@ func CheckAndRecordKey(ctx context.Context, s *step.Session, observed *census.Ce
 	address, publicKeyOnly, err := ReadSecretKey(ctx, s, validator.Ordinal)
 	switch name := s.Layout.Name(validator.Ordinal); {
 	case err != nil && !validator.IsStaked() && fault.HasCode(err, fault.Config):
-		return nil // a retired validator's keys may have been destroyed
+		return nil // the keys of a validator that was removed might have been destroyed
 	case err != nil:
 		return err
 	case address != validator.Identity.Address && validator.IsStaked():
@@ -49,6 +50,8 @@ func CheckAndRecordKey(ctx context.Context, s *step.Session, observed *census.Ce
 		return fault.New(fault.Refused, "the Secret of %s holds only the public key, so its next pod would not sign", observed.DisplayName(validator.Ordinal)).
 			WithAdvice("%s", restoreKeyAdvice(observed, remedy.New("%s, or finish the move: %s",
 				remedy.RestoreKey.WithText("restore the private key"), remedy.Handover(name))))
+	// The remaining case is a move from a remote signer back to a key in the Secret. That is safe only if the user has
+	// named this validator, and the remote signer has stopped voting.
 	case !slices.Contains(s.Common.Names, name) || !HasNoRecentVotes(ctx, s, observed, address, plan.UnsignedBlocksBeforeHandover):
 		return fault.New(fault.Refused, "the Secret of %s holds the private key of a remote signer, so its next pod could double-sign",
 			observed.DisplayName(validator.Ordinal)).
@@ -59,8 +62,8 @@ func CheckAndRecordKey(ctx context.Context, s *step.Session, observed *census.Ce
 	return nil
 }
 
-func keyMismatchError(title, found, expected string) *fault.Error {
-	return fault.New(fault.Refused, "the Secret of %s holds consensus key %s, but the chain expects %s", title, found, expected)
+func keyMismatchError(displayName, found, expected string) *fault.Error {
+	return fault.New(fault.Refused, "the Secret of %s holds consensus key %s, but the chain expects %s", displayName, found, expected)
 }
 
 var restoreStakedKeyAdvice = remedy.New("%s, and %s", remedy.RestoreKey.WithText("restore the staked key in that Secret"), remedy.RunCommandAgain)

@@ -15,8 +15,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// checkRevision returns an error if the workload cannot create a pod of the pod template revision, or if that revision
-// cannot run at the chain's height.
+// checkRevision returns an error if the workload cannot create a pod from subject.Revision, a revision of its pod
+// template, or if that revision cannot run at the chain's height.
 func checkRevision(ctx context.Context, subject Subject) error {
 	if subject.Plan.RevisionChecked {
 		return nil
@@ -29,21 +29,22 @@ func checkRevision(ctx context.Context, subject Subject) error {
 }
 
 // checkRevisionNotBeforeUpgrade returns an error if a pod template would bring back an image from before the last chain
-// upgrade, as when an old manifest is applied again. That is assumed if the template changes the image, and its
-// revision is older than the revision that the upgrade replaced. Creation times are compared, because status.upgrades
-// lists only the images that were in use at the upgrade height.
+// upgrade, as when an old manifest is applied again. The template counts as outdated if it changes the image, and its
+// revision was created before the revision that the upgrade replaced. Comparing image names would not be enough,
+// because status.upgrades lists only the images that were in use at the upgrade height, and not older images.
 func checkRevisionNotBeforeUpgrade(ctx context.Context, s *step.Session, workloads *workload.NodeStates, ordinal int, revision string) error {
-	unit, upgrades := workloads.ByOrdinal[ordinal], s.Network.Status.Upgrades
-	deploysTemplate := unit.IsOutdated && revision == unit.TemplateRevision
+	state, upgrades := workloads.ByOrdinal[ordinal], s.Network.Status.Upgrades
+	deploysTemplate := state.IsOutdated && revision == state.TemplateRevision
 	if len(upgrades) == 0 || !deploysTemplate {
 		return nil
 	}
-	if unit.TemplateImage == workload.NodeContainer(unit.Pod).Image || unit.TemplateImage == upgrades[0].Image {
+	if state.TemplateImage == workload.NodeContainer(state.Pod).Image || state.TemplateImage == upgrades[0].Image {
 		return nil
 	}
+	// A revision is named WORKLOAD-HASH. upgrades[0] is the latest upgrade.
 	workloadPrefix := func(revision string) string { return revision[:strings.LastIndex(revision, "-")+1] }
-	// Use the first revision that the upgrade lists for this workload, because a pod has run it. A later revision may
-	// never have been deployed.
+	// The upgrade can list several previous revisions of this workload. Use the first, which a pod has actually run.
+	// The others might never have been deployed.
 	i := slices.IndexFunc(upgrades[0].PreviousRevisions, func(name string) bool { return workloadPrefix(name) == workloadPrefix(revision) })
 	if i < 0 {
 		return nil
@@ -60,7 +61,8 @@ func checkRevisionNotBeforeUpgrade(ctx context.Context, s *step.Session, workloa
 		return nil
 	}
 	return fault.New(fault.Refused, "the pod template of %s, with image %s, is older than the one that upgrade %q has replaced",
-		workloads.Layout.DisplayName(ordinal), unit.TemplateImage, upgrades[0].Name).
+		workloads.Layout.DisplayName(ordinal), state.TemplateImage, upgrades[0].Name).
 		WithAdvice("%s of %s, apply it, and %s; if this image can run above height %d, add an annotation to the pod template",
-			remedy.UseCurrentImage.WithText("put the upgraded image into the manifest"), workloads.Layout.Workload(ordinal), remedy.RunCommandAgain, upgrades[0].Height)
+			remedy.UseCurrentImage.WithText("put the upgraded image into the manifest"), workloads.Layout.Workload(ordinal),
+			remedy.RunCommandAgain, upgrades[0].Height)
 }

@@ -15,7 +15,7 @@ import (
 )
 
 // CheckNoSecondSigner returns a fault.Refused if a validator's Secret holds a private key with which a remote signer or
-// another network may sign, so that a new pod could double-sign. It returns a fault.Transient if that is unknown.
+// another network might sign, so that a new pod could double-sign. It returns a fault.Transient if that is unknown.
 // ordinal is the validator's index in the network.
 func CheckNoSecondSigner(ctx context.Context, s *step.Session, ordinal int) error {
 	if err := checkNoLocalKeyCopy(ctx, s, ordinal); err != nil {
@@ -26,7 +26,8 @@ func CheckNoSecondSigner(ctx context.Context, s *step.Session, ordinal int) erro
 		return nil
 	}
 	// A validator whose key is being moved in from another network (a handover) runs with a temporary key until the
-	// move is complete. Its status entry has the address of that temporary key.
+	// move is complete. Its status entry has the address of that temporary key, so any other key in the Secret might
+	// still be signing in the other network. Tests can disable this safety check by the name "arriving-key".
 	isMovingIn := plan.IsAwaitingKey(s.Network, int(entry.Ordinal)) && !control.Disabled("arriving-key")
 	if !isMovingIn && !entry.RemoteSigner {
 		return nil
@@ -38,14 +39,14 @@ func CheckNoSecondSigner(ctx context.Context, s *step.Session, ordinal int) erro
 	if err != nil || keysByOrdinal[ordinal].HasRemoteSigner {
 		return nil //nolint:nilerr // a missing or unreadable Secret passes; see docs/development/spec/unanswered-checks.md
 	}
-	switch isRecordedKey, title := keys.Address(keysByOrdinal[ordinal].Consensus) == entry.Address, s.Layout.DisplayName(ordinal); {
+	switch isRecordedKey, displayName := keys.Address(keysByOrdinal[ordinal].Consensus) == entry.Address, s.Layout.DisplayName(ordinal); {
 	case isMovingIn && !isRecordedKey:
-		return fault.New(fault.Refused, "the Secret of %s holds a key that no handover has accepted, so its next pod could double-sign", title).
+		return fault.New(fault.Refused, "the Secret of %s holds a key that no handover has accepted, so its next pod could double-sign", displayName).
 			WithAdvice("finish the move with %s, or %s and %s",
 				remedy.Handover(s.Layout.Name(ordinal)).WithParameter(operation.ParamSide, "in").WithParameter(operation.ParamFloor,
 					"HEIGHT"), remedy.UseTemporaryKey.WithText("restore the temporary key in the Secret"), remedy.RunAgain)
 	case !isMovingIn && isRecordedKey:
-		return fault.New(fault.Refused, "the Secret of %s holds the private key of another signer, so its next pod could double-sign", title).
+		return fault.New(fault.Refused, "the Secret of %s holds the private key of another signer, so its next pod could double-sign", displayName).
 			WithAdvice("%s, then %s", remedy.RemovePrivateKey.WithText("replace the private key in the Secret with its public key"), remedy.RunCommandAgain)
 	}
 	return nil

@@ -35,7 +35,9 @@ func checkNoLocalKeyCopy(ctx context.Context, s *step.Session, ordinal int) erro
 	nextPod := hazard.NodeOf(s.Layout.PodName(ordinal), set, nil).NextPod
 	currentPod, err := s.ClientsOf(ordinal).Kube.CoreV1().Pods(s.Clients.Namespace).Get(ctx, nextPod.Name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
-		currentPod = nextPod // there is no current pod, and the controller creates the next pod whatever Rollcall decides
+		// Without a current pod, the controller creates the next pod whatever Rollcall decides. Comparing that pod with
+		// itself skips the checks for a changed template.
+		currentPod = nextPod
 	} else if err != nil {
 		return kube.WrapAPIError(err, "get", "pods", s.Clients.Namespace, nextPod.Name)
 	}
@@ -45,7 +47,8 @@ func checkNoLocalKeyCopy(ctx context.Context, s *step.Session, ordinal int) erro
 	}
 	return fault.New(fault.Refused, "the next pod of %s could double-sign beside %s",
 		s.Layout.DisplayName(ordinal), fault.JoinNames(s.Layout.Names(s.Layout.NodesSharingSignerWith(ordinal)))).Because("%s", risk).
-		WithAdvice("keep the private key out of the pods of %s, and priv_validator_laddr in their arguments; then %s", workload.SourceWorkload(set), remedy.RunCommandAgain)
+		WithAdvice("keep the private key out of the pods of %s, and priv_validator_laddr in their arguments; then %s",
+			workload.SourceWorkload(set), remedy.RunCommandAgain)
 }
 
 // localSigningRisk returns why the next pod might use the private key of a consensus address, or "" if it cannot.

@@ -36,7 +36,7 @@ func CheckStakedKeyForUpgrade(ctx context.Context, s *step.Session, ordinal int)
 	keysByOrdinal, err := s.ReadKeys(ctx, []int{ordinal})
 	switch {
 	case apierrors.IsForbidden(err):
-		return nil // Rollcall needs no Secret for an upgrade, and the kubelet may still be able to read it
+		return nil // Rollcall does not need the Secret for an upgrade, and the kubelet has its own permission to read it
 	case fault.HasCode(err, fault.Config):
 		return fault.New(fault.Refused, "%s would not sign after the upgrade's restart", s.Layout.DisplayName(ordinal)).Wrap(err)
 	case err != nil:

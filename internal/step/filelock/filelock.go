@@ -9,8 +9,10 @@ type Mode int
 
 // The modes.
 const (
+	// Shared can be held by several processes. It waits for an exclusive lock to end.
 	Shared Mode = iota
+	// Exclusive waits until no other lock is held.
 	Exclusive
-	// ExclusiveNonBlocking fails instead of waiting.
+	// ExclusiveNonBlocking is like Exclusive, but fails instead of waiting.
 	ExclusiveNonBlocking
 )

@@ -1,5 +1,5 @@
-// Package inputs finds the workflow parameters and environment variables that a run would ignore.
-// Argo and Kubernetes accept any name, so a misspelled dry run would otherwise be a real run.
+// Package inputs finds the workflow parameters and environment variables that a run would ignore. Argo and Kubernetes
+// accept any name, so without this check a user who misspells the parameter dryRun would get a real run.
 package inputs
 
 import (
@@ -16,7 +16,7 @@ var separators = strings.NewReplacer("-", "", "_", "", ".", "")
 // normalize converts a name to lowercase, and removes its separators.
 func normalize(name string) string { return separators.Replace(strings.ToLower(name)) }
 
-// distance returns the edit distance between two normalized names.
+// distance returns the edit distance between two names, after normalizing both.
 func distance(a, b string) int { return spelling.Distance(normalize(a), normalize(b)) }
 
 // maxDryRunTypos is the number of wrong letters with which a name still resembles dryRun. Two swapped letters count twice.

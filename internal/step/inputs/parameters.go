@@ -20,7 +20,8 @@ var backupTemplates = []string{"backup-state", "restore-state"}
 const maxQuotedName = 40
 
 // templateName returns the name of Rollcall's WorkflowTemplate that the Workflow runs. It is empty for a user's own
-// workflow, whose parameters may be meant for templates that Argo has not resolved yet.
+// workflow. The parameters of such a workflow cannot be checked fully, because they might be meant for templates that
+// Argo has not resolved yet.
 func (w *workflow) templateName() string {
 	ref := w.Spec.TemplateRef
 	if ref == nil || ref.ClusterScope || len(w.Spec.Templates) > 0 || len(w.Spec.Hooks) > 0 {
@@ -40,9 +41,9 @@ func operationOfTemplate(template string) (operation.Operation, bool) {
 	return operation.Find(template)
 }
 
-// knownParameters returns the parameters of the Workflow's template. It includes all that package operation defines,
-// because Rollcall's own clients submit them even if the installed template is older or patched. The installed template
-// may add other parameters.
+// knownParameters returns the parameters of the Workflow's template. The result includes every parameter that package
+// operation defines, because Rollcall's own clients submit them even if the installed template is older or patched. It
+// also includes any other parameter that the installed template declares and reads.
 func (w *workflow) knownParameters() (names []string) {
 	if op, found := operationOfTemplate(w.templateName()); found {
 		for _, p := range op.Parameters() {
@@ -61,7 +62,8 @@ func (w *workflow) knownParameters() (names []string) {
 }
 
 // unknownParameters returns the submitted parameters that the run must refuse. For a user's own workflow, it returns
-// only a misspelled request for a dry run, which would have no effect.
+// only a misspelled request for a dry run, which would otherwise be ignored. dryRun is true if the run is a dry run
+// anyway.
 func (w *workflow) unknownParameters(dryRun bool) (names []string) {
 	known, isUserWorkflow := w.knownParameters(), w.templateName() == ""
 	for _, p := range w.Spec.Arguments.Parameters {

@@ -14,8 +14,9 @@ import (
 // variablePrefix begins the name of each of Rollcall's environment variables, once case and separators are removed.
 const variablePrefix = "rollcall"
 
-// CheckVariables returns a fault.Config error for each misspelled environment variable: a variable that resembles the
-// variable of a parameter, and would have changed the run under the right name. environment has the form of os.Environ.
+// CheckVariables returns a fault.Config error for each misspelled environment variable. A variable counts as misspelled
+// if its name resembles the variable of an operation's parameter, and its value would have changed the run under the
+// right name. environment has the form of os.Environ.
 //
 // Other unknown names are accepted, because they may belong to another release, to the user, or to a Kubernetes
 // Service.
@@ -42,7 +43,7 @@ func intendedParameter(name string, values map[string]string) (operation.Paramet
 	dryRun, _ := operation.Get(operation.ScaleUp).Parameter(operation.ParamDryRun)
 	suffix, hasPrefix := strings.CutPrefix(normalize(name), variablePrefix)
 	if !hasPrefix {
-		// Outside of a pod, a name without the prefix may be meant for another tool.
+		// Outside of a pod, a name without the prefix, such as DRY_RUN, might be meant for another tool.
 		inPod := values["ROLLCALL_POD"] != ""
 		return dryRun, distance(name, dryRun.EnvVar()) <= maxDryRunTypos || inPod && distance(name, dryRun.Name) == 0
 	}

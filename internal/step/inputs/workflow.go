@@ -28,8 +28,8 @@ const (
 
 // workflow has the fields of a Workflow that are the same in every supported version of Argo.
 type workflow struct {
-	// Spec has only what the user submitted if the Workflow refers to a WorkflowTemplate. It then lacks the
-	// controller's workflowDefaults.
+	// If the Workflow refers to a WorkflowTemplate, Spec has only what the user submitted. It then lacks the
+	// workflowDefaults, the settings that Argo's controller adds to every Workflow.
 	Spec   workflowSpec `json:"spec"`
 	Status struct {
 		// Stored is Spec, merged with the WorkflowTemplate and the workflowDefaults.
@@ -69,7 +69,8 @@ func CheckParameters(ctx context.Context, clients *kube.Clients, name string, dr
 	return retry.Do(ctx, retry.WithMaxDuration(statusTimeout, retry.NewConstant(statusPollInterval)), func(ctx context.Context) error {
 		w, err := readWorkflow(ctx, clients, name)
 		if apierrors.IsNotFound(err) || apierrors.IsForbidden(err) {
-			// A run with a user's own service account, or in another namespace, needs no access to its Workflow.
+			// Access to the Workflow is optional: a run can use a user's own service account, or have its Workflow in
+			// another namespace.
 			log.Warn("the workflow's parameters are not checked", "error", err)
 			return nil
 		}

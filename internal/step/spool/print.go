@@ -15,10 +15,11 @@ import (
 )
 
 // This file runs in the container "main" of a workflow's pod. The other containers each run one step, and append their
-// logs to a file in a shared directory. This code prints that log, and stores the sentence that the workflow shows as
-// its verified result, called the proof.
+// logs to a file in a shared directory. This code prints that log. It also stores the "proof": one sentence that states
+// what the steps have verified, which the workflow shows as its result.
 
-// pollInterval is the interval between two reads of the log. It also delays the end of the pod.
+// pollInterval is the interval between two reads of the log. It is short, because the pod ends only after the last
+// read.
 const pollInterval = 50 * time.Millisecond
 
 // VerificationStep is the step whose result becomes the pod's proof. In a pod without this step, the last step's result
@@ -55,7 +56,7 @@ func (d Dir) Print(ctx context.Context, out io.Writer, steps []string) error {
 }
 
 // copyLog copies the log to w until no step can add to it. That is the case once lastStep has started and no step is
-// running, because lastStep does not end before all other steps have started.
+// running. No other step can start afterwards, because lastStep waits for all the others before it ends.
 func (d Dir) copyLog(ctx context.Context, w io.Writer, lastStep string) error {
 	for ; ; time.Sleep(pollInterval) {
 		_, err := os.Stat(d.path(stepPrefix + lastStep))
@@ -70,7 +71,7 @@ func (d Dir) copyLog(ctx context.Context, w io.Writer, lastStep string) error {
 	}
 }
 
-// noStepIsRunning reports whether no step is running.
+// noStepIsRunning tries to lock runningFile exclusively. That succeeds only if no step holds its shared lock.
 func (d Dir) noStepIsRunning() bool {
 	f, err := d.openLocked(runningFile, filelock.ExclusiveNonBlocking)
 	return err == nil && f.Close() == nil

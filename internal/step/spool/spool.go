@@ -1,7 +1,8 @@
-// Package spool passes the logs of a pod's steps to the pod's container "main", through a shared directory.
+// Package spool passes the logs of a pod's steps to the pod's container "main", through a shared directory, the spool.
 //
-// argo logs and argo submit --log read only the container of that name, and Argo takes a pod's outputs only from
-// there. The steps keep their own JSON logs, and never wait for the reader.
+// Each step runs in its own container, but "argo logs" and "argo submit --log" read only the container "main", and Argo
+// takes a pod's outputs only from that container. The steps also keep their own JSON logs, and never wait for "main" to
+// read the spool.
 package spool
 
 import (
@@ -19,10 +20,11 @@ const Command = "print-log"
 // DirVariable is the environment variable that names the shared directory.
 const DirVariable = "ROLLCALL_SPOOL"
 
-// Dir is the directory that the containers share. With an empty Dir, the methods for steps do nothing.
+// Dir is the directory that the containers share. If it is the empty string, RegisterStep, RecordSuccess and Write do
+// nothing.
 type Dir string
 
-// FromEnvironment returns the directory of this process.
+// FromEnvironment returns the directory that DirVariable names.
 func FromEnvironment() Dir { return Dir(os.Getenv(DirVariable)) }
 
 // The files in a Dir.
@@ -30,7 +32,7 @@ const (
 	logFile     = "log"     // the text that has not been printed yet
 	runningFile = "running" // every step holds a shared lock on it until its process ends
 	proofFile   = "proof"   // the verified result, which becomes the workflow's output parameter
-	stepPrefix  = "step-"   // exists once a step has started, and holds its result once it has succeeded
+	stepPrefix  = "step-"   // step-NAME exists once the step has started, and holds its result once it has succeeded
 )
 
 // maxUnread bounds the log in bytes, because the kubelet evicts a pod whose volume exceeds its size limit.

@@ -34,7 +34,7 @@ type logEntry struct {
 	Results
 }
 
-// text returns the message, with the cause of a warning.
+// text returns the entry's message. For a warning, it includes the error that caused the warning.
 func (e logEntry) text() remedy.Advice {
 	message, cause := remedy.RestoreAdvice(e.Message, e.Commands), remedy.RestoreAdvice(e.Error, e.ErrorCommands)
 	switch {
@@ -52,10 +52,10 @@ type Results struct {
 	Verification *json.RawMessage `json:"verification"` // the report of verify-consensus
 }
 
-// runStep is the step that runs all steps of an operation in one container.
+// runStep is the name of the step that runs all steps of an operation in one container.
 const runStep = "run"
 
-// lastStep ends every operation.
+// lastStep is the name of the step that ends every operation.
 const lastStep = "release-lock"
 
 // executorLine matches the text that Argo's executor adds to a step's log.
@@ -70,10 +70,10 @@ type Printer struct {
 	*Progress
 	caller  remedy.Caller
 	results Results // guarded by mu
-	// deferredFailure is the line of the step that failed in the current attempt. It is printed only if the run is
-	// retried. Otherwise the kubectl plugin's command ends with the same error, and it would appear twice.
+	// deferredFailure is the error line of the step that failed in the current attempt. It is printed only if the run
+	// is retried. Without a retry, the kubectl plugin exits with the same error, which would then appear twice.
 	deferredFailure string
-	// logsRemoved is true once the removal of the current attempt's logs was reported.
+	// logsRemoved is true once the user has been told that the kubelet removed the logs of the current attempt.
 	logsRemoved bool
 	// inReleaseStep is true while the last step that has logged is release-lock. released receives a
 	// value when that becomes true.
@@ -87,31 +87,32 @@ func NewPrinter(progress *Progress, caller remedy.Caller) *Printer {
 }
 
 // Results returns the results that were found in the logs so far.
-func (l *Printer) Results() Results {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.results
+func (p *Printer) Results() Results {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.results
 }
 
 // IsLockReleased reports whether the last step that has logged is release-lock, which ends every operation.
-func (l *Printer) IsLockReleased() bool { return l.inReleaseStep.Load() }
+func (p *Printer) IsLockReleased() bool { return p.inReleaseStep.Load() }
 
 // LockReleased receives a value when IsLockReleased becomes true.
-func (l *Printer) LockReleased() <-chan struct{} { return l.released }
+func (p *Printer) LockReleased() <-chan struct{} { return p.released }
 
 // Print prints a container's log, and reports whether its step failed. Lines that are not log entries, such as tables,
 // are printed as they are, except that the user's flags are added to the commands in them.
-func (l *Printer) Print(log io.Reader, container string) (failed bool) {
+func (p *Printer) Print(log io.Reader, container string) (failed bool) {
 	lines := bufio.NewScanner(log)
 	lines.Buffer(nil, 1<<20)
 	var planCommands []remedy.Command
 	for lines.Scan() {
 		if text := lines.Text(); !strings.HasPrefix(text, "{") {
-			l.printText(text, planCommands)
+			p.printText(text, planCommands)
 			continue
 		}
 		var entry logEntry
-		// Libraries log attributes of the same names with other types; the rest is still decoded.
+		// A library can log an attribute with the name of a logEntry field, but with another type. Such a type error is
+		// tolerated, because Unmarshal still decodes the other fields.
 		err := json.Unmarshal(lines.Bytes(), &entry)
 		malformed := err != nil && !errors.As(err, new(*json.UnmarshalTypeError))
 		if malformed || entry.FromArgo {
@@ -121,79 +122,79 @@ func (l *Printer) Print(log io.Reader, container string) (failed bool) {
 			planCommands = entry.PlanCommands
 			continue
 		}
-		entry.WaitingFor = l.caller.Render(remedy.RestoreAdvice(entry.WaitingFor, entry.Commands))
-		entry.Step, entry.Message = cmp.Or(entry.Step, container), l.caller.Render(entry.text())
+		entry.WaitingFor = p.caller.Render(remedy.RestoreAdvice(entry.WaitingFor, entry.Commands))
+		entry.Step, entry.Message = cmp.Or(entry.Step, container), p.caller.Render(entry.text())
 		if entry.Level == "ERROR" && entry.ExitCode != 0 {
-			l.deferFailure(entry)
+			p.deferFailure(entry)
 			failed = true
 			continue
 		}
-		l.printEntry(entry)
-		l.recordStep(entry.Step)
+		p.printEntry(entry)
+		p.recordStep(entry.Step)
 	}
 	return failed
 }
 
-func (l *Printer) printText(text string, planCommands []remedy.Command) {
+func (p *Printer) printText(text string, planCommands []remedy.Command) {
 	switch {
 	case strings.HasPrefix(text, removedLogPrefix):
-		if !l.logsRemoved {
-			l.Notice("warning: cannot show the progress of this attempt: the kubelet has removed its logs")
+		if !p.logsRemoved {
+			p.Notice("warning: cannot show the progress of this attempt: the kubelet has removed its logs")
 		}
-		l.logsRemoved = true
+		p.logsRemoved = true
 	case !executorLine.MatchString(text):
-		l.Println(l.caller.Render(remedy.RestoreAdvice(text, planCommands)))
+		p.Println(p.caller.Render(remedy.RestoreAdvice(text, planCommands)))
 	}
 }
 
-func (l *Printer) recordStep(step string) {
+func (p *Printer) recordStep(step string) {
 	if step == runStep { // that step logs on behalf of the other steps
 		return
 	}
 	isLast := step == lastStep
-	l.inReleaseStep.Store(isLast)
+	p.inReleaseStep.Store(isLast)
 	if isLast {
 		select {
-		case l.released <- struct{}{}:
+		case p.released <- struct{}{}:
 		default:
 		}
 	}
 }
 
-func (l *Printer) printEntry(entry logEntry) {
-	l.mu.Lock()
-	l.results = Results{cmp.Or(entry.Plan, l.results.Plan), cmp.Or(entry.Verification, l.results.Verification)}
-	l.mu.Unlock()
+func (p *Printer) printEntry(entry logEntry) {
+	p.mu.Lock()
+	p.results = Results{cmp.Or(entry.Plan, p.results.Plan), cmp.Or(entry.Verification, p.results.Verification)}
+	p.mu.Unlock()
 	switch {
 	case entry.Message == "", entry.Verification != nil: // the step prints its verification as a table too
-	case entry.Step == runStep && entry.Level == "INFO" && l.inReleaseStep.Load(): // this entry repeats the result of the step save-state
+	case entry.Step == runStep && entry.Level == "INFO" && p.inReleaseStep.Load(): // this entry repeats the result of the step save-state
 	case entry.WaitingFor != "":
 		elapsed, _ := time.ParseDuration(entry.Elapsed) // 0 if the entry has none
-		l.ShowWait(entry.Step+entry.Message, WaitState{entry.WaitingFor, elapsed}, FormatLine(entry.Step, entry.Message+" ("+entry.WaitingFor+")"))
+		p.ShowWait(entry.Step+entry.Message, WaitState{entry.WaitingFor, elapsed}, FormatLine(entry.Step, entry.Message+" ("+entry.WaitingFor+")"))
 	case entry.Level == "ERROR":
-		l.Println(FormatLine(entry.Step, l.terminal.Highlight(slog.LevelError, entry.Message)))
+		p.Println(FormatLine(entry.Step, p.terminal.Highlight(slog.LevelError, entry.Message)))
 	case entry.Level == "WARN":
-		l.Warn(entry.Step, entry.Message)
+		p.Warn(entry.Step, entry.Message)
 	default:
-		l.Println(FormatLine(entry.Step, entry.Message))
+		p.Println(FormatLine(entry.Step, entry.Message))
 	}
 }
 
 // deferFailure postpones the first failure of an attempt until a retry begins. It prints a second failure immediately,
 // because that failure comes from the workflow's exit handler, and the command's final error does not include it.
-func (l *Printer) deferFailure(entry logEntry) {
-	if l.deferredFailure != "" {
-		l.Println(FormatLine(entry.Step, l.terminal.Highlight(slog.LevelError, entry.Message)))
+func (p *Printer) deferFailure(entry logEntry) {
+	if p.deferredFailure != "" {
+		p.Println(FormatLine(entry.Step, p.terminal.Highlight(slog.LevelError, entry.Message)))
 		return
 	}
-	l.deferredFailure = FormatLine(entry.Step, l.terminal.Highlight(slog.LevelWarn, "attempt failed, retrying: "+entry.Message))
+	p.deferredFailure = FormatLine(entry.Step, p.terminal.Highlight(slog.LevelWarn, "attempt failed, retrying: "+entry.Message))
 }
 
 // BeginAttempt prints why the previous attempt failed, if there was one.
-func (l *Printer) BeginAttempt() {
-	l.logsRemoved = false
-	if l.deferredFailure != "" {
-		l.Println(l.deferredFailure)
-		l.deferredFailure = ""
+func (p *Printer) BeginAttempt() {
+	p.logsRemoved = false
+	if p.deferredFailure != "" {
+		p.Println(p.deferredFailure)
+		p.deferredFailure = ""
 	}
 }

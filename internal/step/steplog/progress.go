@@ -17,7 +17,7 @@ import (
 // changes. A Progress is safe for concurrent use, and prints nothing after Close.
 type Progress struct {
 	out, errOut io.Writer
-	terminal    Terminal // of out
+	terminal    Terminal // the device behind out
 
 	mu       sync.Mutex
 	waitRows int                    // the terminal rows that the current wait occupies
@@ -83,13 +83,13 @@ var changingCounters = regexp.MustCompile(strings.Join([]string{
 // with the wait, so that two hours take about 25 lines.
 func countersInterval(elapsed time.Duration) time.Duration { return max(30*time.Second, elapsed/5) }
 
-// WaitState is the state of a wait at a time since its start.
+// WaitState is what a waiting step reports: what it is still waiting for, and how long it has waited.
 type WaitState struct {
 	Text    string
 	Elapsed time.Duration
 }
 
-// rememberedStates bounds the states of a wait that are compared with a new one.
+// rememberedStates is how many printed states of a wait are kept, to recognize a new state as a repetition.
 const rememberedStates = 32
 
 // repeats reports whether a recently printed state differs from s at most in its counters. It compares several states,
@@ -110,8 +110,8 @@ func (s WaitState) repeats(printed []WaitState) bool {
 	return false
 }
 
-// ShowWait shows the state of the wait with the given subject. line is the text to print, and a terminal
-// also gets the elapsed time.
+// ShowWait shows the state of a wait. subject identifies the wait across calls, and line is the text to print. On a
+// terminal, the elapsed time is appended to line.
 func (p *Progress) ShowWait(subject string, state WaitState, line string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

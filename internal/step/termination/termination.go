@@ -12,13 +12,13 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// maxSize is the longest message, in bytes. The kubelet truncates longer ones, which breaks the
-// JSON. Its limit is 4 KiB, but the containers of a pod share 12 KiB in equal parts, and a
-// workflow's pod has up to 9 steps, the container main and Argo's 2 containers.
+// maxSize is the longest message, in bytes. The kubelet truncates longer ones, which breaks the JSON. Its limit for one
+// container is 4 KiB, but the containers of a pod also share 12 KiB in equal parts. A workflow's pod has up to 12
+// containers: 9 steps, the container "main" and 2 containers of Argo.
 const maxSize = 1024
 
-// ellipsis ends a text that is cut. When the WorkflowTemplates see it, they append the field Next to a workflow's
-// result.
+// ellipsis ends a text that is cut. The cut removes the advice at the end of Message.Text, so when the
+// WorkflowTemplates see this marker, they append Message.Next to the workflow's result.
 const ellipsis = " ..."
 
 // Message is how a step ended.
@@ -32,10 +32,11 @@ type Message struct {
 	NextLength int               `json:"nextLength,omitempty"`
 	Outputs    map[string]string `json:"outputs,omitempty"`
 	Reason     string            `json:"reason,omitempty"`
-	// Commands are the commands in Text and Next, so that the kubectl plugin can add its user's flags.
+	// Commands are the commands that Text and Next suggest, as structured data, so that the kubectl plugin can add its
+	// user's flags.
 	Commands []remedy.Command `json:"remedies,omitempty"`
 	Step     string           `json:"step"`
-	// Summary repeats the beginning of Text, up to the cause.
+	// Summary repeats the first part of Text. The Text of an error has the form "summary: cause; advice".
 	Summary string `json:"summary,omitempty"`
 }
 
@@ -66,9 +67,10 @@ func OneLine(text string) string {
 	return strings.Join(lines, "; ")
 }
 
-// Encode returns the message as JSON, and whether all of its text is included. To fit the limit, it drops in this
-// order: the Commands that are manual tasks or exceed half of the limit, Outputs, the fields that repeat Text, the end
-// of the cause, and the end of the advice. An ellipsis marks each cut.
+// Encode returns the message as JSON, and whether all of its text is included. If the message is too long, Encode drops
+// its parts in this order until it fits. First go the Commands that have no command line or do not fit into half of the
+// limit. Next go Outputs, and the fields that repeat Text. Finally it cuts the end of the cause, and then the end of
+// the advice. An ellipsis marks each cut.
 func (m Message) Encode() (encoded []byte, complete bool, err error) {
 	fits := func() bool {
 		encoded, err = json.Marshal(m)
@@ -76,7 +78,7 @@ func (m Message) Encode() (encoded []byte, complete bool, err error) {
 	}
 	text, advice := m.Text, m.Next
 	for _, shorten := range []func(){
-		func() {},
+		func() {}, // first try the complete message
 		func() { m.Commands = commandsThatFit(m.Commands, maxSize/2) },
 		func() { m.Outputs = nil },
 		func() { m.Summary = "" },
@@ -97,7 +99,8 @@ func (m Message) Encode() (encoded []byte, complete bool, err error) {
 		encoded, err = json.Marshal(shortened)
 		return encoded, false, err
 	}
-	// JSON makes some characters up to six times as long.
+	// The encoded size cannot be predicted, because JSON escapes make some characters up to six times as long. Shorten
+	// the texts gradually until the message fits.
 	for maxBytes := maxSize; maxBytes >= 0 && !fits(); maxBytes -= maxSize / 32 {
 		m.Text, m.Next = clip(text, maxBytes), clip(advice, maxBytes/2)
 	}
@@ -150,8 +153,8 @@ func Decode(text string) (m Message, ok bool) {
 	return m, err == nil
 }
 
-// Report splits the text into what failed, the cause and the advice. A message of an earlier release has only the first
-// part.
+// Report splits the text into what failed, the cause and the advice. For a message that an earlier Rollcall release has
+// written, the whole text counts as what failed.
 func (m Message) Report() fault.Report {
 	report := fault.Report{Summary: m.withoutAdvice(), Next: m.Next, Commands: m.Commands}
 	if cause, ok := strings.CutPrefix(report.Summary, m.Summary+": "); ok && m.Summary != "" {

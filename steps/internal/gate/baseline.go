@@ -37,26 +37,27 @@ type Baselines struct {
 // ErrOtherHistory reports that a restarted node's chain has a different block at the recorded height.
 var ErrOtherHistory = errors.New("is on another history of the chain")
 
-// referenceBlockDepth is how far the reference block is below the chain's head. Operators may roll back the last
-// block to fix a wrong app hash, and that must not count as a different history.
+// referenceBlockDepth is how far the reference block is below the chain's head. A user might roll back the last block
+// to fix a wrong app hash, and that must not count as a different history.
 const referenceBlockDepth = 3
 
 // RecordReferenceBlock records the hash of a block shortly below headHeight, unless a block is already recorded. Call
-// it early, because nodes that exit at a halt cannot be queried afterwards.
+// it while the chain is still running, because some nodes exit when the chain halts, and cannot be queried afterwards.
 func (b *Baselines) RecordReferenceBlock(ctx context.Context, endpoint chain.Endpoint, headHeight int64) {
-	historian, ok := b.gate.session.Adapter.(chain.BlockHashReporter)
+	hashReporter, ok := b.gate.session.Adapter.(chain.BlockHashReporter)
+	// Block 1 is useless as a reference, because all histories with the same genesis share it.
 	if !ok || b.referenceBlock.BlockHash != "" || headHeight <= referenceBlockDepth+1 {
-		// All histories with the same genesis share their first block.
 		return
 	}
-	if hash, _, err := historian.BlockHash(ctx, endpoint, headHeight-referenceBlockDepth); err == nil {
-		// After an error, the call for the next node tries again.
+	// An error is ignored, because the caller tries the next node.
+	if hash, _, err := hashReporter.BlockHash(ctx, endpoint, headHeight-referenceBlockDepth); err == nil {
 		b.referenceBlock = v1alpha1.Baseline{BlockHeight: headHeight - referenceBlockDepth, BlockHash: hash}
 	}
 }
 
-// RecordBaseline adds the baseline to a transition that has none. dataHeight is a height that the node is known to have
-// reached, or 0 if that is unknown.
+// RecordBaseline stores the baseline in restart.Before, unless that is already set or pod is nil. It also keeps a copy
+// of restart in the gate, in case an older CRD prunes the baseline from the status. dataHeight is a height that the
+// node is known to have reached, or 0 if that is unknown.
 func (b *Baselines) RecordBaseline(ordinal int, restart *v1alpha1.Transition, pod *corev1.Pod, dataHeight int64) {
 	if restart.Before == nil && pod != nil {
 		before := b.referenceBlock
@@ -88,7 +89,7 @@ func (b *Baselines) recordBaselineFromCensus(ctx context.Context, ordinal int, r
 // from before the restart. A pruned node may lack that block, so other nodes are queried too.
 func (b *Baselines) CheckSameHistory(ctx context.Context, observed *census.Census, ordinal int) error {
 	session, restart, pod := b.gate.session, b.gate.PendingTransition(ordinal), observed.NodeStates.ByOrdinal[ordinal].Pod
-	historian, ok := session.Adapter.(chain.BlockHashReporter)
+	hashReporter, ok := session.Adapter.(chain.BlockHashReporter)
 	if !ok || restart == nil || restart.Before == nil ||
 		pod == nil || b.historyChecked[pod.UID] {
 		return nil
@@ -110,7 +111,7 @@ func (b *Baselines) CheckSameHistory(ctx context.Context, observed *census.Censu
 	}
 	var queryErr error
 	for _, endpoint := range endpoints {
-		switch hash, _, err := historian.BlockHash(ctx, endpoint, restart.Before.BlockHeight); {
+		switch hash, _, err := hashReporter.BlockHash(ctx, endpoint, restart.Before.BlockHeight); {
 		case errors.Is(err, chain.ErrPruned):
 		case err != nil:
 			queryErr = fault.New(fault.Transient, "cannot compare block %d with the block from before the restart", restart.Before.BlockHeight).Wrap(err)
@@ -136,7 +137,6 @@ func DescribeMovedTag(restart *v1alpha1.Transition, pod *corev1.Pod) string {
 		return ""
 	}
 	return fmt.Sprintf("the tag of image %s has moved from %s to %s, unless the architecture or the runtime differs",
-
 		restart.Before.Image, workload.Digest(restart.Before.ImageID), workload.Digest(workload.ImageID(pod)))
 }
 

@@ -29,11 +29,12 @@ func (vf *Verifier) CheckCrashLoop(ctx context.Context, pod *corev1.Pod, timeout
 		return nil
 	}
 	if exit := workload.LastExit(pod); exit != nil && (exit.ExitCode == ExitCodeBadSettings || fault.Code(exit.ExitCode) == fault.Transient) {
-		return nil // the wrapper rollcall-node recovers: it restores the previous settings, or retries its peers
+		return nil // Rollcall's wrapper of the chain binary recovers by itself: it restores the previous settings, or retries its peers
 	}
 	cause := workload.ExplainExit(ctx, vf.session.Clients, pod)
 	if nodelog.HasDoubleSignPanic(cause) || nodelog.LastMessage(cause, nodelog.SignerMissing).Kind != nodelog.Unrecognized {
-		// These crashes stop once the chain has new blocks, or the remote signer connects.
+		// These two crashes end by themselves, so the timeout starts again. CometBFT's double-sign check passes once
+		// the chain has enough new blocks, and a node that lacks its remote signer starts once the signer connects.
 		vf.firstCrashSeen[pod.UID] = time.Now()
 		return nil
 	}

@@ -38,10 +38,10 @@ func (e *dataError) Unwrap() error { return e.error }
 type dataSurvival int
 
 const (
-	nodeNotStarted dataSurvival = iota
-	dataKept
-	dataLost
-	dataPossiblyResynced // the node has the blocks, but it had the time to download them
+	nodeNotStarted       dataSurvival = iota // the node has reported no height yet
+	dataKept                                 // the node has started with the data of the old pod
+	dataLost                                 // the node has started without data, or well below its previous height
+	dataPossiblyResynced                     // the node has the blocks, but it might have downloaded them again since it started
 )
 
 // maxSyncRate is an upper bound for the number of blocks that any node can download and execute in a second.
@@ -57,8 +57,11 @@ func classifySurvival(heightBefore int64, logHead string, status *chain.Node, po
 	switch {
 	case !inLog && status == nil:
 		return nodeNotStarted, 0
+	// A node can be a few blocks (census.CommitWindow) below its previous height without having lost its data.
 	case startHeight == 0 || startHeight < heightBefore-census.CommitWindow:
 		return dataLost, startHeight
+	// The height in the log is from before any sync. The current height is evidence only if the node has more blocks
+	// than it could have downloaded since its pod was created.
 	case inLog || float64(startHeight-status.Earliest) > maxSyncRate*max(1, podAge.Seconds()):
 		return dataKept, startHeight
 	}
@@ -66,18 +69,19 @@ func classifySurvival(heightBefore int64, logHead string, status *chain.Node, po
 }
 
 // awaitsDataCheck reports whether a node's pod was deleted, and the data of its replacement is not checked yet.
-func (b *Baselines) awaitsDataCheck(ordinal int, unit workload.NodeState) bool {
+func (b *Baselines) awaitsDataCheck(ordinal int, node workload.NodeState) bool {
 	t := b.gate.PendingTransition(ordinal)
 	hadData := t != nil && t.Before != nil && t.Before.DataHeight > 0
 	if !hadData || transition.TraitsOf(t).IsRollback {
 		return false
 	}
-	deleted := unit.ExpectsPod && !OldPodStillExists(unit, t)
-	return deleted && (unit.Pod == nil || !b.dataChecked[unit.Pod.UID])
+	deleted := node.ExpectsPod && !OldPodStillExists(node, t)
+	return deleted && (node.Pod == nil || !b.dataChecked[node.Pod.UID])
 }
 
 // CheckDataSurvived is called on each poll of a wait for new pods. It returns a fault.TimedOut error if a new pod has
-// started without its data. The node statuses must have been queried after the workloads were listed.
+// started without its data. The RPC statuses in nodes must have been queried after nodeStates was listed, so that they
+// are not from the old pods.
 func (b *Baselines) CheckDataSurvived(ctx context.Context, nodeStates *workload.NodeStates, nodes map[int]chain.Node, ordinals roster.Ordinals) error {
 	for _, ordinal := range ordinals {
 		if pod := nodeStates.ByOrdinal[ordinal].Pod; !b.awaitsDataCheck(ordinal, nodeStates.ByOrdinal[ordinal]) ||
@@ -97,10 +101,11 @@ func (b *Baselines) CheckDataSurvived(ctx context.Context, nodeStates *workload.
 
 func (b *Baselines) checkNodeData(ctx context.Context, nodeStates *workload.NodeStates, ordinal int, status *chain.Node) error {
 	session, restart, node := b.gate.session, b.gate.PendingTransition(ordinal), nodeStates.ByOrdinal[ordinal]
-	record, isSettled, err := session.RestartChecker(nodeStates).StorageStatus(ctx, ordinal, restart.FromRevision, node.PodRevision)
+	record, knownToBeKept, err := session.RestartChecker(nodeStates).StorageStatus(ctx, ordinal, restart.FromRevision, node.PodRevision)
 	if err != nil && !fault.HasCode(err, fault.Config) {
 		return err
 	}
+	// record.Layout identifies the pod's volume mounts. It is empty if the pod specs alone prove that the data is kept.
 	var logHead string
 	if record.Layout != "" && !workload.IsBeingCreated(node.Pod) {
 		logHead, _ = workload.LogHead(ctx, session.Clients, node.Pod) // without the log, the node's height is the evidence
@@ -110,12 +115,13 @@ func (b *Baselines) checkNodeData(ctx context.Context, nodeStates *workload.Node
 		result = dataKept
 	}
 	switch {
-	case result == dataLost && isSettled && restartcheck.IsDataLossAccepted(session.Network, nodeStates.Layout.Name(ordinal)):
-		// A user has reset this node on purpose.
+	case result == dataLost && knownToBeKept && restartcheck.IsDataLossAccepted(session.Network, nodeStates.Layout.Name(ordinal)):
+		// A user has reset this node on purpose. The loss says nothing about its volumes, so status.storage is not
+		// changed.
 		return b.reportLoss(ctx, ordinal, v1alpha1.StorageStatus{}, startHeight)
 	case result == dataLost:
 		return b.reportLoss(ctx, ordinal, record, startHeight)
-	case result == dataKept && !isSettled:
+	case result == dataKept && !knownToBeKept:
 		record.KeptSince = new(node.Pod.CreationTimestamp)
 		if err := b.recordStorageStatus(ctx, record, func(*v1alpha1.ValidatorNetwork) {}); err != nil {
 			return err
@@ -137,8 +143,9 @@ func (b *Baselines) replacesOutdatedData(ctx context.Context, pod *corev1.Pod, h
 	return prepared != nil && prepared.SetAsideHeight >= max(1, heightBefore-census.CommitWindow)
 }
 
-// reportLoss records a data loss and clears the expected height, so that a later run can verify the node after it
-// has synced again.
+// reportLoss records a data loss, and returns it as an error unless a user has accepted the loss. It clears the data
+// height in the node's baseline, so that a later run does not report the loss again, and can verify the node once it
+// has synced.
 func (b *Baselines) reportLoss(ctx context.Context, ordinal int, record v1alpha1.StorageStatus, startHeight int64) error {
 	session, restart, name := b.gate.session, b.gate.PendingTransition(ordinal), b.gate.session.Layout.Name(ordinal)
 	loss := fault.New(fault.TimedOut, "%s has lost its chain data in the restart: its node started again at height %d", name, startHeight)
@@ -168,7 +175,8 @@ func (b *Baselines) reportLoss(ctx context.Context, ordinal int, record v1alpha1
 	return &dataError{loss, advice}
 }
 
-// recordStorageStatus writes an entry of status.storage and another change in one status update.
+// recordStorageStatus writes record to status.storage, and applies change in the same status update. A record without a
+// Layout is not written.
 func (b *Baselines) recordStorageStatus(ctx context.Context, record v1alpha1.StorageStatus, change func(*v1alpha1.ValidatorNetwork)) error {
 	err := b.gate.UpdateStatus(ctx, func(n *v1alpha1.ValidatorNetwork) {
 		change(n)

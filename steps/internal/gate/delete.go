@@ -47,7 +47,7 @@ type deleter struct {
 	purpose    admission.Purpose
 	// deadline is when the checks that permit the deletion expire. The zero value means never.
 	deadline time.Time
-	recheck  func(context.Context) error // may be nil
+	recheck  func(context.Context) error // repeats the caller's checks right before a deletion; may be nil
 }
 
 // pendingDeletions returns the pod deletions that the nodes' transitions still require.
@@ -58,6 +58,8 @@ func (d deleter) pendingDeletions(nodes roster.Ordinals) (deletions []PodDeletio
 			continue
 		}
 		revision := restart.ToRevision
+		// After a chain upgrade, the recorded revision can be from before the upgrade. To create a pod from it, the
+		// StatefulSet would have to leave OnDelete, and any other evicted pod would then get the old binary too.
 		undoesUpgrade := d.nodeStates.WouldSuspendPin(ordinal, revision) && rollout.UpgradeThatOutdatesPod(d.gate.session.Network, node) != nil
 		if !transition.TraitsOf(restart).IsRollingRestart && (!node.CanCreateRevision(revision) || undoesUpgrade) {
 			revision = node.NextPodRevision // the recorded revision is unusable, so use the revision that Kubernetes would choose
@@ -67,9 +69,10 @@ func (d deleter) pendingDeletions(nodes roster.Ordinals) (deletions []PodDeletio
 	return deletions
 }
 
-// replacement converts a deletion into a workload.Replacement. The node's transition determines the grace period, and
-// whether the StatefulSet is pinned: set to OnDelete, so that a lost pod cannot return to the old revision. An
-// upgrade ignores the transition, which stays pending.
+// replacement converts a deletion into a workload.Replacement. The node's transition determines the grace period. It
+// also determines whether the StatefulSet keeps the update strategy OnDelete afterwards (KeepPinned), so that an
+// evicted pod is not recreated with the old revision. A deletion for a chain upgrade takes neither setting from the
+// transition, which then belongs to another restart that is still pending.
 func (d deleter) replacement(target PodDeletion) workload.Replacement {
 	result := workload.Replacement{
 		Pod: target.Pod, Revision: target.Revision,
@@ -117,7 +120,7 @@ func (d deleter) replacePods(ctx context.Context, deletions []PodDeletion, refus
 }
 
 // checkDeletions runs the checks before a stop. It returns the pods that can be deleted now, and separately the pods
-// whose data may not survive. It adds the nodes that fail a check to refused.
+// whose data might not survive. It adds the nodes that fail a check to refused.
 func (d deleter) checkDeletions(
 	ctx context.Context, deletions []PodDeletion, refused Refusals,
 ) (ready []workload.Replacement, dataUnknown []PodDeletion) {
@@ -132,6 +135,7 @@ func (d deleter) checkDeletions(
 		podIsGone := d.nodeStates.ByOrdinal[ordinal].Pod == nil || d.nodeStates.ByOrdinal[ordinal].Pod.UID != target.Pod.UID
 		dataResult, err := admission.CheckDataSurvives(ctx, subject)
 		survivalKnown := err == nil && dataResult.Verdict != restartcheck.Unknown
+		// Tests can disable the safety check "one-node-first", to show that all nodes could then lose their data at once.
 		if podIsGone || survivalKnown || control.Disabled("one-node-first") {
 			ready = append(ready, d.replacement(target))
 		} else {
@@ -148,8 +152,8 @@ func (d deleter) scaleToZero(ctx context.Context, nodes roster.Ordinals, refused
 		if !d.nodeStates.ByOrdinal[ordinal].ExpectsPod {
 			continue
 		}
-		// A scale-down gives a pod its whole grace period, during which the validator could be jailed. Such a pod is first
-		// deleted with a shorter grace period.
+		// Scaling to zero gives a pod its whole termination grace period, which can be long enough to get the validator
+		// jailed. If the transition calls for a shorter grace period, the pod is therefore deleted directly first.
 		shortGrace := slices.DeleteFunc(d.pendingDeletions(roster.Ordinals{ordinal}), func(target PodDeletion) bool {
 			return d.replacement(target).GraceSeconds == 0 || target.Revision != d.nodeStates.ByOrdinal[ordinal].NextPodRevision
 		})

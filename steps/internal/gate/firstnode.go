@@ -24,8 +24,8 @@ import (
 
 // firstToRestart returns the ordinal (the number in the network) of the node whose restart tests whether the data
 // survives. A repeated upgrade or recovery chooses the same node as before, so that no second node is put at risk.
-// Otherwise it chooses the validator with the highest block. In a tie, it chooses the validator with the least voting
-// power.
+// Otherwise the function chooses the validator whose data has the greatest height. In a tie, it chooses the validator
+// with the least voting power.
 func (b *Baselines) firstToRestart(nodeStates *workload.NodeStates, candidates []PodDeletion) int {
 	vnet := b.gate.session.Network
 	restartsAtHalt := func(ordinal int) bool {
@@ -48,7 +48,8 @@ func (b *Baselines) firstToRestart(nodeStates *workload.NodeStates, candidates [
 	sortKey := func(candidate PodDeletion) []int64 {
 		restart, entry := b.gate.PendingTransition(candidate.Ordinal), network.RosterEntryOf(vnet, candidate.Ordinal)
 		hasBaseline := restart != nil && restart.Before != nil
-		// A validator without power may have been removed, and have no keys to start with.
+		// A validator without voting power is a poor test: it might have been removed, and its new pod would not start
+		// if its keys are gone.
 		hasPower := entry != nil && entry.Power != 0
 		if !hasBaseline || !hasPower || workload.IsKubernetesNodeLost(candidate.Pod) {
 			return []int64{1} // sorts last
@@ -65,28 +66,28 @@ const firstNodePollInterval = 250 * time.Millisecond
 // awaitFirstNode waits until a node's new pod has started with its data. chainResumed is true if the chain has
 // produced blocks in the meantime.
 func (b *Baselines) awaitFirstNode(ctx context.Context, ordinal int) (chainResumed bool, _ error) {
-	session, firstNode, podWatcher := b.gate.session, roster.Ordinals{ordinal}, NewVerifier(b.gate.session, b.gate.Timeouts)
+	session, firstNode, verifier := b.gate.session, roster.Ordinals{ordinal}, NewVerifier(b.gate.session, b.gate.Timeouts)
 	name := session.Layout.Name(ordinal)
-	err := b.gate.WaitWithActions(ctx, "the first restarted node",
-		step.WaitLimit{MinDuration: b.gate.StartTimeout()}, firstNodePollInterval, func(ctx context.Context,
-			progress *step.BlockMonitor, actions *PodActions) (step.PollResult, error) {
+	limit := step.WaitLimit{MinDuration: b.gate.StartTimeout()}
+	err := b.gate.WaitWithActions(ctx, "the first restarted node", limit, firstNodePollInterval,
+		func(ctx context.Context, blocks *step.BlockMonitor, actions *PodActions) (step.PollResult, error) {
 			nodeStates, err := session.Workload.List(ctx)
 			if err != nil {
 				return step.PollResult{}, err
 			}
 			actions.StartDelayedPodsOf = nodeStates
-			nodes, unit := b.gate.NodeStatuses(ctx, nil, firstNode), nodeStates.ByOrdinal[ordinal]
+			nodes, state := b.gate.NodeStatuses(ctx, nil, firstNode), nodeStates.ByOrdinal[ordinal]
 			if err := b.CheckDataSurvived(ctx, nodeStates, nodes, firstNode); err != nil {
 				return b.PollOutcome(err)
 			}
-			chainResumed = progress.BlockCount() > 1
-			if pod := unit.Pod; pod != nil && pod.DeletionTimestamp == nil && (b.dataChecked[pod.UID] || nodes[ordinal].Height > 0) {
+			chainResumed = blocks.BlockCount() > 1
+			if pod := state.Pod; pod != nil && pod.DeletionTimestamp == nil && (b.dataChecked[pod.UID] || nodes[ordinal].Height > 0) {
 				return step.Done(), nil
 			}
-			failure := cmp.Or(podWatcher.CheckPods(ctx, nodeStates, firstNode),
-				podWatcher.CheckCrashLoop(ctx, unit.Pod, b.gate.Timeouts.TroubleAfter), restartcheck.CheckDeletionCanFinish(unit.Pod, session.Now()))
-			waitingFor := cmp.Or(podWatcher.PodProblem(ordinal), name+" to start with its chain data")
-			return step.PollResult{Failure: failure, WaitingFor: waitingFor, MadeProgress: podWatcher.IsStartProgressing(firstNode)}, nil
+			failure := cmp.Or(verifier.CheckPods(ctx, nodeStates, firstNode),
+				verifier.CheckCrashLoop(ctx, state.Pod, b.gate.Timeouts.TroubleAfter), restartcheck.CheckDeletionCanFinish(state.Pod, session.Now()))
+			waitingFor := cmp.Or(verifier.PodProblem(ordinal), name+" to start with its chain data")
+			return step.PollResult{Failure: failure, WaitingFor: waitingFor, MadeProgress: verifier.IsStartProgressing(firstNode)}, nil
 		})
 	if !fault.HasCode(err, fault.TimedOut) || !b.AdviceFor(err).IsEmpty() {
 		return chainResumed, err

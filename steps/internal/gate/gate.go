@@ -2,11 +2,13 @@
 // starts a node.
 //
 // A run is one Job or Workflow that carries out an operation. It first records each restart in the ValidatorNetwork's
-// status as a transition, so that a later run can finish the restart after an interruption. The steps are:
+// status as a transition, so that a later run can finish the restart after an interruption. A restart goes through this
+// package as follows.
 //
-// PlanRestart and CheckJailRisk prepare the transition, with the intended revision, the consensus key and the height
-// at which the validator would be jailed. BeginTransitions records it. ApplyWorkloadChanges updates the StatefulSet
-// as package rollout has decided. Stop runs the checks of package admission, and deletes the pod.
+// PlanRestart and CheckJailRisk prepare the transition, with the intended revision, the consensus key and the height at
+// which the validator would be jailed. BeginTransitions records it. ApplyWorkloadChanges updates the StatefulSet so
+// that the new pod gets the intended revision; package rollout computes that update. Stop runs the checks of package
+// admission, and deletes the pod.
 //
 // Package restart continues from there: it verifies that the new pod signs, rolls back a failed pod template, and
 // repairs peer connections.
@@ -40,8 +42,8 @@ import (
 type Gate struct {
 	session  *step.Session
 	Timeouts readiness.Patience
-	// ResumesEarlierRun is true if the transitions were left by an earlier run. No user is watching them, so the gate
-	// does not wait for a user's action or for a halted chain.
+	// ResumesEarlierRun is true if the transitions were left by an earlier run. No user is watching such a run, so the
+	// gate does not wait for a user's action or for a halted chain.
 	ResumesEarlierRun bool
 	// LongestBlockGap is the longest time between two blocks that the gate has seen.
 	LongestBlockGap time.Duration
@@ -54,11 +56,11 @@ type Gate struct {
 	WorkingNodes roster.Ordinals
 
 	slowestRestart    time.Duration // the longest downtime of a completed restart, if it was longer than expected
-	deadlineExtension time.Duration // added to MaxCheckAge after a slow API server has missed that deadline
+	deadlineExtension time.Duration // added to MaxCheckAge if the checks have expired before a slow API server deleted the pod
 	// recordedTransitions holds the transitions that this run has recorded, including fields that an older CRD
 	// prunes.
 	recordedTransitions map[int]*v1alpha1.Transition
-	// imagesCheckedAt holds the time at which the images for each replacement were last checked.
+	// imagesCheckedAt holds the time at which the images of each pod's successor were last found to be pullable.
 	imagesCheckedAt map[replacementKey]time.Time
 }
 
@@ -71,8 +73,9 @@ func New(s *step.Session, timeouts readiness.Patience) *Gate {
 
 var updateCRDsAdvice = remedy.New("update the CRDs: %s", remedy.UpdateCRDs())
 
-// TakeCensus observes the pods and the chain, and stores the result in LastCensus. It avoids reading the chain's
-// state from changingNodes, because those nodes are being verified.
+// TakeCensus observes the pods and the chain, and stores the result in LastCensus. changingNodes are the nodes whose
+// restart is being verified. The census avoids them as a source for the chain's state, because they are not known to
+// work yet.
 func (g *Gate) TakeCensus(ctx context.Context, changingNodes ...int) (*census.Census, error) {
 	observed, err := g.session.TakeCensus(ctx, census.Options{DesiredValidators: g.session.DesiredValidators, ChangingNodes: changingNodes})
 	if err != nil {
@@ -112,12 +115,15 @@ func (g *Gate) BeginTransitions(ctx context.Context, transitions map[int]*v1alph
 		return err
 	}
 	for ordinal, restart := range transitions {
-		if stored := g.PendingTransition(ordinal); stored == nil || stored.Pause != restart.Pause { // the API server prunes unknown fields
-			return fault.New(fault.Config, "the ValidatorNetwork CRD lacks fields of status.roster.transition, so an interrupted restart could not be finished").
+		// With an older CRD, the API server silently prunes the whole transition, or its field Pause.
+		if stored := g.PendingTransition(ordinal); stored == nil || stored.Pause != restart.Pause {
+			return fault.New(fault.Config,
+				"the ValidatorNetwork CRD lacks fields of status.roster.transition, so an interrupted restart could not be finished").
 				WithAdvice("%s", updateCRDsAdvice)
 		}
 		if restart.Before != nil && network.TransitionOf(g.session.Network, ordinal).Before == nil {
-			g.session.Warn(remedy.New("the ValidatorNetwork CRD lacks status.roster.transition.before, so only this run can compare %s with its previous pod; %s",
+			g.session.Warn(remedy.New(
+				"the ValidatorNetwork CRD lacks status.roster.transition.before, so only this run can compare %s with its previous pod; %s",
 				g.session.Layout.Name(ordinal), updateCRDsAdvice))
 		}
 	}
@@ -161,22 +167,23 @@ func (g *Gate) ListNodeStates(ctx context.Context) (nodeStates *workload.NodeSta
 	return nodeStates, err
 }
 
-// RolloutFacts returns the state from which package rollout decides the revision of each node.
+// RolloutFacts returns the planner that decides which pod template revision each node gets.
 func (g *Gate) RolloutFacts(nodeStates *workload.NodeStates) *rollout.Planner {
 	return rollout.NewPlanner(g.session.Network, nodeStates)
 }
 
 // ApplyWorkloadChanges changes pod templates and update strategies.
-func (g *Gate) ApplyWorkloadChanges(ctx context.Context, plans []workload.Update) error {
-	_, err := g.session.Workload.Apply(ctx, plans, g.session.WorkloadChange())
+func (g *Gate) ApplyWorkloadChanges(ctx context.Context, updates []workload.Update) error {
+	_, err := g.session.Workload.Apply(ctx, updates, g.session.WorkloadChange())
 	return err
 }
 
-// ReportReverted emits a warning event for each workload whose undeployed pod template the plans have replaced.
-func ReportReverted(ctx context.Context, session *step.Session, nodeStates *workload.NodeStates, plans []workload.Update) {
-	for _, p := range plans {
-		if p.BaseRevision != "" {
-			session.RecordEvent(ctx, network.EventWarning, "TemplateReverted", rollout.RevertedChangeMessage(nodeStates, p.Ordinal, p.Image))
+// ReportReverted emits a warning event for each of the updates that has discarded an undeployed pod template, by
+// returning the workload to an earlier revision.
+func ReportReverted(ctx context.Context, session *step.Session, nodeStates *workload.NodeStates, updates []workload.Update) {
+	for _, update := range updates {
+		if update.BaseRevision != "" {
+			session.RecordEvent(ctx, network.EventWarning, "TemplateReverted", rollout.RevertedChangeMessage(nodeStates, update.Ordinal, update.Image))
 		}
 	}
 }
@@ -184,29 +191,29 @@ func ReportReverted(ctx context.Context, session *step.Session, nodeStates *work
 // PauseRollouts configures the StatefulSets so that Kubernetes restarts no validator when a pod template changes. It
 // returns the current workloads.
 func (g *Gate) PauseRollouts(ctx context.Context) (*workload.NodeStates, error) {
-	u, err := g.ListNodeStates(ctx)
+	nodeStates, err := g.ListNodeStates(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if pauses := g.RolloutFacts(u).UpdatesToPause(g.session.DesiredNodes()); len(pauses) > 0 {
+	if pauses := g.RolloutFacts(nodeStates).UpdatesToPause(g.session.DesiredNodes()); len(pauses) > 0 {
 		if err := g.ApplyWorkloadChanges(ctx, pauses); err != nil {
 			return nil, err
 		}
-		if u, err = g.ListNodeStates(ctx); err != nil {
+		if nodeStates, err = g.ListNodeStates(ctx); err != nil {
 			return nil, err
 		}
 	}
-	return g.releaseGitOpsHolds(ctx, u)
+	return g.releaseGitOpsHolds(ctx, nodeStates)
 }
 
-// SettleUpdateStrategies gives each StatefulSet the update strategy under which an evicted pod is recreated with the
-// same revision.
+// SettleUpdateStrategies ensures that an evicted pod is recreated with the revision that it runs now. It pauses the
+// rollouts, and sets the update strategy OnDelete wherever Kubernetes would otherwise use an older revision.
 func (g *Gate) SettleUpdateStrategies(ctx context.Context) error {
-	u, err := g.PauseRollouts(ctx)
+	nodeStates, err := g.PauseRollouts(ctx)
 	if err != nil {
 		return err
 	}
-	return g.ApplyWorkloadChanges(ctx, g.RolloutFacts(u).UpdatesToPin())
+	return g.ApplyWorkloadChanges(ctx, g.RolloutFacts(nodeStates).UpdatesToPin())
 }
 
 // OldPodStillExists reports whether the pod that a transition is to replace still exists and is not terminating.
@@ -225,12 +232,12 @@ func (g *Gate) JoinNames(ordinals roster.Ordinals) string {
 
 // DropUnstartedTransitions removes the transitions whose pods were not deleted, and returns their validators.
 func (g *Gate) DropUnstartedTransitions(ctx context.Context, ordinals roster.Ordinals) (dropped roster.Ordinals, err error) {
-	u, err := g.PauseRollouts(ctx)
+	nodeStates, err := g.PauseRollouts(ctx)
 	if err != nil {
 		return nil, err
 	}
 	for _, ordinal := range ordinals {
-		if OldPodStillExists(u.ByOrdinal[ordinal], g.PendingTransition(ordinal)) {
+		if OldPodStillExists(nodeStates.ByOrdinal[ordinal], g.PendingTransition(ordinal)) {
 			if err := g.DropTransition(ctx, ordinal); err != nil {
 				return nil, err
 			}

@@ -11,22 +11,23 @@ import (
 // A hold is an annotation that keeps Flux or Argo CD from overwriting a StatefulSet during a restart. The function
 // also updates Rollcall's other GitOps annotations.
 func (g *Gate) releaseGitOpsHolds(ctx context.Context, nodeStates *workload.NodeStates) (*workload.NodeStates, error) {
-	facts, changed := g.RolloutFacts(nodeStates), false
-	for _, ordinal := range facts.GitOpsManagedNodes() {
-		annotations, change := facts.GitOpsAnnotations(ordinal), g.session.WorkloadChange()
+	planner, changed := g.RolloutFacts(nodeStates), false
+	for _, ordinal := range planner.GitOpsManagedNodes() {
+		annotations, writeAuth := planner.GitOpsAnnotations(ordinal), g.session.WorkloadChange()
 		if nodeStates.ByOrdinal[ordinal].GitOps.HasAnnotations(annotations) {
 			continue
 		}
 		changed = true
 		if annotations.Hold == "" {
-			// Put back the pod template from Git that the restart had set aside. If Kubernetes has pruned that
-			// revision, the error is ignored, because the GitOps tool will apply the template again.
-			if err := g.ApplyWorkloadChanges(ctx, facts.UpdatesToRestoreGitTemplate(ordinal)); err != nil && !fault.HasCode(err, fault.Config) {
+			// The restart might have replaced the pod template from Git temporarily, so restore that template before
+			// the hold ends. If Kubernetes has pruned that revision, the error is ignored, because the GitOps tool will
+			// apply the template again.
+			if err := g.ApplyWorkloadChanges(ctx, planner.UpdatesToRestoreGitTemplate(ordinal)); err != nil && !fault.HasCode(err, fault.Config) {
 				return nil, err
 			}
 		}
 		if err := workload.SetGitOpsAnnotations(ctx, g.session.ClientsOf(ordinal),
-			nodeStates.Layout.StatefulSetName(ordinal), annotations, change); err != nil {
+			nodeStates.Layout.StatefulSetName(ordinal), annotations, writeAuth); err != nil {
 			return nil, err
 		}
 	}

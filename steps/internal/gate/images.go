@@ -43,7 +43,7 @@ func IsWorking(observed *census.Census, nodeStates *workload.NodeStates, ordinal
 }
 
 // CheckImagePulls returns an error if the planned restart of a working node could not pull an image with the pull
-// policy Always. It returns, and logs, warnings about pulls whose result is unknown.
+// policy Always. If the result of a pull is unknown, it logs a warning and also returns that warning.
 func CheckImagePulls(
 	ctx context.Context, session *step.Session, observed *census.Census, restarts ...restartcheck.Restart,
 ) ([]remedy.Advice, error) {
@@ -57,8 +57,8 @@ func CheckImagePulls(
 	return result.Warnings, err
 }
 
-// PullImages tests the image pulls for the restarts of working nodes. After a success, Stop does not repeat the test
-// for the duration MaxCheckAge.
+// PullImages tests the image pulls for the restarts of working nodes. After a success, Gate.Stop skips its own test of
+// the same pulls until MaxCheckAge has passed.
 func (g *Gate) PullImages(
 	ctx context.Context, nodeStates *workload.NodeStates, restarts []restartcheck.Restart, scope imagepull.Scope, limit time.Duration,
 ) (imagepull.Result, error) {
@@ -84,7 +84,8 @@ func (g *Gate) filterByImages(
 	if err != nil || result.Failure == nil {
 		return nodes, err
 	}
-	// The first failure has canceled the other pulls, so only nodes that are already down may stop.
+	// The first failure has canceled the other pulls, so no image is known to be pullable. Only the nodes that are
+	// already down pass, because stopping them loses nothing.
 	down := slices.DeleteFunc(slices.Clone(nodes), func(ordinal int) bool { return IsWorking(g.LastCensus, nodeStates, ordinal) })
 	refused.Add(nodes.Without(down), result.Failure.RestartError(nodeStates))
 	return down, nil
@@ -99,6 +100,7 @@ func (g *Gate) restartsNeedingImageCheck(request StopRequest, nodeStates *worklo
 	for _, target := range deletions {
 		ordinal := target.Ordinal
 		checkedRecently := time.Since(g.imagesCheckedAt[replacementKey{target.Pod.UID, target.Revision}]) < MaxCheckAge
+		// A pod that has never signed is rolled back without this check, because keeping it has no benefit.
 		rollsBackBrokenPod := request.Purpose == admission.Rollback && HasNotSignedSinceStart(g.LastCensus, ordinal)
 		if !nodes.Has(ordinal) || checkedRecently || rollsBackBrokenPod {
 			continue
