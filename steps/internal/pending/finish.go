@@ -27,8 +27,9 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
-// Finisher continues a batch of transitions of one kind, which an earlier run has left. The rollouts of workloads are
-// paused. A transition that the Finisher leaves pending may block the run.
+// Finisher continues a batch of transitions of one kind, which an earlier run has left. Before the call, Finish pauses
+// the StatefulSets' rollouts, so that Kubernetes replaces no pod by itself. A transition that the Finisher leaves
+// pending may block the run.
 type Finisher func(ctx context.Context, session *step.Session, runner *restart.Runner, batch roster.Ordinals, workloads *workload.NodeStates) error
 
 // Finishers has the Finisher of each kind of transition.
@@ -36,7 +37,7 @@ type Finishers map[v1alpha1.TransitionKind]Finisher
 
 // Finish completes or reverts the transitions that earlier runs have left. It skips the transitions that this run's
 // own steps continue. It returns an error if a remaining transition blocks this run. If Finish had to roll a restart
-// back, revertErr is the error of that restart.
+// back, revertErr says why that restart failed.
 func (f Finishers) Finish(ctx context.Context, session *step.Session, timeouts readiness.Patience) (revertErr, err error) {
 	rule := ruleOf(session.Common.Operation)
 	pending := slices.DeleteFunc(network.NodesInTransition(session.Network), func(ordinal int) bool {
@@ -134,9 +135,10 @@ func (f Finishers) FinishAfterHalt(ctx context.Context, session *step.Session, t
 		return nil
 	}
 	limit := step.WaitLimit{Blocks: 1, MinDuration: timeouts.ReadyTimeout}
-	err := session.WaitOnBlocks(ctx, "the chain to resume", limit, timeouts.ReadyPoll, func(_ context.Context, progress *step.BlockMonitor) (step.PollResult, error) {
-		return step.DoneIf(progress.BlockCount() > 0 || progress.IsIdle(), "a block"), nil
-	})
+	err := session.WaitOnBlocks(ctx, "the chain to resume", limit, timeouts.ReadyPoll,
+		func(_ context.Context, progress *step.BlockMonitor) (step.PollResult, error) {
+			return step.DoneIf(progress.BlockCount() > 0 || progress.IsIdle(), "a block"), nil
+		})
 	if err == nil {
 		_, err = f.Finish(ctx, session, timeouts)
 	}
@@ -188,17 +190,19 @@ func (f Finishers) finishBatch(
 		return runner.DropTransition(ctx, first)
 	}
 	finish, known := f[current.Kind]
-	if !known { // a later release of Rollcall has recorded this kind
+	if !known { // a newer release of Rollcall must have recorded this kind, so treat it as a restart
 		finish = f[v1alpha1.TransitionRestart]
 	}
-	// Store a stall now, because the run continues, and decides from the status whether the transition blocks it.
+	// If the Finisher reports a stall, write it to the status now. The run continues, and decides from the status
+	// whether the transition blocks it.
 	return session.StoreStalls(ctx, finish(ctx, session, runner, batch, workloads))
 }
 
 // clearStall clears the stall of a transition whose validator works again, so that it can be verified.
 func clearStall(current *v1alpha1.Transition) {
 	current.Stalled, current.JailHeight = "", 0
-	if current.Before != nil { // a user may have replaced the data, which must not count as a loss in the restart
+	// A user may have replaced the chain data meanwhile. A lower height must then not count as data lost by the restart.
+	if current.Before != nil {
 		current.Before.DataHeight = 0
 	}
 	// A stalled rollback or resync continues as a plain restart. A user has since chosen the revision, and the resync

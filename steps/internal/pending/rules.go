@@ -23,8 +23,8 @@ type situation struct {
 	*v1alpha1.Transition
 	isDesired            bool // the validator is in the desired set of this run
 	isNamed              bool // the user has named this validator in the command
-	runHasNames          bool // the user has named any validator in the command
-	runNamesRepairTarget bool // the command names a non-validator node, or a validator that has a transition
+	runHasNames          bool // the user has named at least one node in the command
+	runNamesRepairTarget bool // the run may be a repair: it names a non-validator node, or a validator with a transition
 	runIsResumed         bool // the run only finishes earlier work
 	chainRunning         bool // the chain is known to produce blocks
 	chainHalted          bool // the chain is known to be halted
@@ -57,8 +57,8 @@ func situationOf(session *step.Session, snapshot *census.Census, ordinal int) si
 	}
 }
 
-// awaitsPod reports whether a transition is stalled and may get a new pod. Not every kind may: a move of the
-// validator's key or a resync may have stopped the pod on purpose.
+// awaitsPod reports whether a transition is stalled, and it is safe to give its node a new pod. That is not safe for
+// every kind: a move of the validator's key or a resync may have stopped the pod on purpose.
 func awaitsPod(current *v1alpha1.Transition) bool {
 	return current.Stalled != "" && transition.TraitsOf(current).OnlyNeedsPod && !transition.TraitsOf(current).RestartsAtHalt
 }
@@ -72,13 +72,14 @@ type rule struct {
 	// takesOver reports whether the operation's own steps continue a transition. The run first tries
 	// to finish every other transition.
 	takesOver func(situation) bool
-	// blockedBy reports whether a transition that could not be finished blocks the operation. It applies to the
-	// transitions of desired validators, in a run that is not resumed.
+	// blockedBy reports whether a transition that could not be finished blocks the operation. It is consulted for
+	// desired validators and for named non-validator nodes. In a resumed run, most transitions block regardless; see
+	// blocks.
 	blockedBy func(situation) bool
 	// neverBlocked means that no transition blocks the operation, not even in a resumed run.
 	neverBlocked bool
 	// failsOnTransientError ends the run if the chain is running and the attempt to finish a transition fails for a
-	// transient cause. The attempt is then retried before the operation starts.
+	// transient cause. The step's retry then makes another attempt before the operation starts.
 	failsOnTransientError bool
 	// mayEndHalt means that the operation may repair a halted chain. On such a chain, the run does not try to finish a
 	// transition that only waits for blocks.
@@ -94,7 +95,9 @@ var rules = map[operation.Name]rule{
 	operation.Remove:    {takesOver: matchNone, blockedBy: matchNone},
 	operation.Unjail:    {takesOver: matchNone, blockedBy: func(s situation) bool { return s.isNamed }},
 	operation.Roll: {takesOver: matchNone, blockedBy: func(s situation) bool {
-		if s.isNamed { // the rolling restart supersedes the transition, but would not withdraw the request for a resync
+		// The restart of a named node supersedes its transition. A resync in progress still blocks, because the restart
+		// would not withdraw the node's request to replace its data.
+		if s.isNamed {
 			return transition.TraitsOf(s.Transition).ReplacesData && !s.isStalled()
 		}
 		// A stalled transition must not block the restart that repairs another validator, or two stalled validators
@@ -113,19 +116,21 @@ var rules = map[operation.Name]rule{
 		blockedBy: matchNone, neverBlocked: true, failsOnTransientError: true,
 	},
 	operation.Resync: {
-		// A resync continues the named validator's transition, because damaged data may be why that transition is
+		// A resync takes over the named validator's transition, because damaged data may be why that transition is
 		// pending.
 		takesOver: func(s situation) bool {
 			keyIsSettled := !transition.TraitsOf(s.Transition).ChangesKey || s.keyChanged && s.isStalled()
 			return s.isNamed && keyIsSettled && !s.dataReplaced
 		},
-		// One resync runs at a time. Package gate checks that the chain keeps its quorum without the validator.
+		// Only one resync runs at a time. Other validators' restarts do not block it, because package gate checks that
+		// the chain keeps its quorum without the validator.
 		blockedBy: func(s situation) bool {
 			return s.isNamed || transition.TraitsOf(s.Transition).ReplacesData && (!s.chainHalted || !s.isStalled())
 		},
 		mayEndHalt: true,
 	},
 	operation.Handover: {takesOver: matchRepeatedCommand(v1alpha1.TransitionHandover), blockedBy: func(s situation) bool {
+		// A stalled restart of the named validator may be stalled only for lack of a signer, which the handover provides.
 		mayLackOnlyASigner := s.isNamed && s.isStalled() && transition.TraitsOf(s.Transition).IsRestartOrRollback()
 		return !mayLackOnlyASigner
 	}},
@@ -153,7 +158,8 @@ func (r rule) blocks(s situation) bool {
 	return s.runIsResumed && !stalledFollower || s.isDesired && r.blockedBy(s)
 }
 
-// postpones reports whether a transition waits until this run has ended the chain's halt.
+// postpones reports whether a transition is left unfinished for now, because it only waits for blocks, and this run may
+// be the repair that ends the chain's halt.
 func (r rule) postpones(snapshot *census.Census, ordinal int, current *v1alpha1.Transition) bool {
 	needsBlocks := current.AwaitsRelease() || transition.IsPlainRestart(current)
 	if !r.mayEndHalt || !needsBlocks {

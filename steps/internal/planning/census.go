@@ -43,7 +43,7 @@ func TakeCensus(ctx context.Context, session *step.Session) (*census.Census, err
 	return snapshot, checkNoRotatedOutKeys(snapshot, secretKeys)
 }
 
-// ReadZones reads the zones of the Kubernetes nodes if the plan depends on them, and in a dry run.
+// ReadZones reads the zones of the Kubernetes nodes if the plan depends on them. A dry run always reads them.
 func ReadZones(ctx context.Context, session *step.Session, snapshot *census.Census, atOnce operation.RestartLimit) {
 	if session.Common.DryRun || plan.NeedsZones(session.Network, atOnce) {
 		session.ReadZones(ctx, snapshot)

@@ -19,7 +19,7 @@ type Options struct {
 }
 
 // FinishPending completes or rolls back the restarts and key changes ("transitions") that interrupted runs have left,
-// and waits for their pending transactions. rollbackErr is the error of a transition that was rolled back.
+// and waits for their pending transactions. If a transition had to be rolled back, rollbackErr says why it failed.
 //
 // A dry run does not hold the network's lock, and changes nothing. It only returns an error if a transition needs a
 // user.

@@ -42,13 +42,13 @@ func PrintAndRecord(ctx context.Context, session *step.Session, runPlan *plan.Pl
 	if err != nil || !session.HasRunPermissions() {
 		return result, err
 	}
-	units, err := session.Workload.List(ctx)
+	states, err := session.Workload.List(ctx)
 	if err != nil {
 		return step.Result{}, err
 	}
 	var checks []func() error
 	for _, change := range runPlan.Changes {
-		if pod := units.ByOrdinal[change.Ordinal].Pod; pod != nil && !runPlan.KeepsPods() {
+		if pod := states.ByOrdinal[change.Ordinal].Pod; pod != nil && !runPlan.KeepsPods() {
 			checks = append(checks, func() error { return session.Workload.DryRunRestart(ctx, pod) })
 		}
 	}

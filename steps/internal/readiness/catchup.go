@@ -16,7 +16,8 @@ type catchUpSample struct {
 	head int64 // the chain's latest block; 0 if no synced node has reported it
 }
 
-// rateWindow is the number of samples that an estimate is based on. Later blocks may be larger than the first ones.
+// rateWindow is the number of samples that an estimate is based on. Older samples are dropped, because the sync rate
+// changes with the size of the blocks.
 const rateWindow = 24
 
 // catchUpEstimator estimates how long a node needs to catch up.
@@ -26,7 +27,7 @@ type catchUpEstimator struct {
 
 // add records a sample, and describes the progress for users.
 func (e *catchUpEstimator) add(sample catchUpSample) string {
-	if count := len(e.samples); count > 0 && sample.node.Height < e.samples[count-1].node.Height { // the node has started again
+	if count := len(e.samples); count > 0 && sample.node.Height < e.samples[count-1].node.Height { // the node's sync has started over
 		e.samples = nil
 	}
 	e.samples = append(e.samples[max(0, len(e.samples)-rateWindow+1):], sample)

@@ -30,20 +30,20 @@ type missingPod struct {
 
 // observe updates the missing pods. Every restart leaves a pod missing briefly, so the controller's events are read
 // only after a delay. An old event about a rejected pod would otherwise be taken for the cause.
-func (t *missingPodTracker) observe(ctx context.Context, units *workload.NodeStates, nodes roster.Ordinals, now time.Time) {
+func (t *missingPodTracker) observe(ctx context.Context, states *workload.NodeStates, nodes roster.Ordinals, now time.Time) {
 	var needEventCheck roster.Ordinals
 	pods := map[int]missingPod{}
-	for _, ordinal := range units.NodesMissingPods(nodes) {
+	for _, ordinal := range states.NodesMissingPods(nodes) {
 		pod, known := t.pods[ordinal]
-		if !known || pod.revision != units.ByOrdinal[ordinal].NextPodRevision {
-			pod = missingPod{revision: units.ByOrdinal[ordinal].NextPodRevision, missingSince: now, eventsReadAt: now}
+		if !known || pod.revision != states.ByOrdinal[ordinal].NextPodRevision {
+			pod = missingPod{revision: states.ByOrdinal[ordinal].NextPodRevision, missingSince: now, eventsReadAt: now}
 		}
 		if now.Sub(pod.eventsReadAt) >= preparationTime {
 			pod.eventsReadAt, needEventCheck = now, append(needEventCheck, ordinal)
 		}
 		pods[ordinal] = pod
 	}
-	for ordinal, refusal := range workload.CreateFailures(ctx, t.clients, units, needEventCheck) {
+	for ordinal, refusal := range workload.CreateFailures(ctx, t.clients, states, needEventCheck) {
 		pod := pods[ordinal]
 		pod.refusal = refusal
 		pods[ordinal] = pod

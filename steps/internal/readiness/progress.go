@@ -58,8 +58,9 @@ func (s *slowStart) recordMeasurement(pod *corev1.Pod, kind, value, phase string
 	if s.lastValues == nil {
 		s.lastValues, s.restarts = map[string]string{}, workload.RestartCount(pod)
 	}
-	startsOver := workload.RestartCount(pod) > s.restarts+1 // a crash loop repeats the same work
-	s.madeProgress = s.madeProgress || s.lastValues[kind] != value && !startsOver
+	// One restart is tolerated. More restarts are a crash loop, which repeats the same work and makes no progress.
+	isCrashLooping := workload.RestartCount(pod) > s.restarts+1
+	s.madeProgress = s.madeProgress || s.lastValues[kind] != value && !isCrashLooping
 	s.lastValues[kind], s.phase = value, phase
 }
 
@@ -107,13 +108,13 @@ type slowStartTracker struct {
 	pods            map[int]*slowStart
 }
 
-func (t *slowStartTracker) observe(ctx context.Context, units *workload.NodeStates, ordinals roster.Ordinals, now time.Time) {
+func (t *slowStartTracker) observe(ctx context.Context, states *workload.NodeStates, ordinals roster.Ordinals, now time.Time) {
 	maps.DeleteFunc(t.pods, func(ordinal int, start *slowStart) bool {
 		return !ordinals.Has(ordinal) && now.After(start.nextMeasurement.Add(measurementInterval))
 	})
 	var running roster.Ordinals
 	for _, ordinal := range ordinals {
-		pod, start := units.ByOrdinal[ordinal].Pod, t.pods[ordinal]
+		pod, start := states.ByOrdinal[ordinal].Pod, t.pods[ordinal]
 		switch {
 		case pod == nil || pod.DeletionTimestamp != nil:
 			delete(t.pods, ordinal)
@@ -129,17 +130,17 @@ func (t *slowStartTracker) observe(ctx context.Context, units *workload.NodeStat
 		}
 	}
 	if len(running) > 0 {
-		t.measureNodes(ctx, units, running)
+		t.measureNodes(ctx, states, running)
 	}
 }
 
-func (t *slowStartTracker) measureNodes(ctx context.Context, units *workload.NodeStates, running roster.Ordinals) {
+func (t *slowStartTracker) measureNodes(ctx context.Context, states *workload.NodeStates, running roster.Ordinals) {
 	nodes, _ := t.session.QueryNodeStatus(ctx, running) // a node opens its RPC port only at the end of its start
-	head := sync.OnceValue(func() int64 { return t.chainHeight(ctx, units) })
+	head := sync.OnceValue(func() int64 { return t.chainHeight(ctx, states) })
 	for _, ordinal := range running {
-		switch pod, start, node := units.ByOrdinal[ordinal].Pod, t.pods[ordinal], nodes[ordinal]; {
+		switch pod, start, node := states.ByOrdinal[ordinal].Pod, t.pods[ordinal], nodes[ordinal]; {
 		case node.Height == 0:
-			log, _ := workload.LogTail(ctx, t.session.Clients, pod) // without the permission, the progress is unknown
+			log, _ := workload.LogTail(ctx, t.session.Clients, pod) // if the log is unreadable, the progress is unknown
 			start.recordLog(pod, log)
 		case node.CatchingUp || !workload.IsReady(pod):
 			start.recordBlockSync(catchUpSample{at: t.session.Now(), node: node, head: head()})
@@ -153,11 +154,11 @@ func (t *slowStartTracker) measureNodes(ctx context.Context, units *workload.Nod
 }
 
 // chainHeight returns the latest block of a few ready nodes; 0 if none of them is synced.
-func (t *slowStartTracker) chainHeight(ctx context.Context, units *workload.NodeStates) (height int64) {
+func (t *slowStartTracker) chainHeight(ctx context.Context, states *workload.NodeStates) (height int64) {
 	const maxQueried = 2
-	ready := slices.DeleteFunc(slices.Clone(units.ExpectedNodes()), func(o int) bool {
+	ready := slices.DeleteFunc(slices.Clone(states.ExpectedNodes()), func(o int) bool {
 		start := t.pods[o]
-		return !workload.IsReady(units.ByOrdinal[o].Pod) || start != nil && len(start.catchUp.samples) > 0
+		return !workload.IsReady(states.ByOrdinal[o].Pod) || start != nil && len(start.catchUp.samples) > 0
 	})
 	nodes, _ := t.session.QueryNodeStatus(ctx, ready[:min(maxQueried, len(ready))]) // without an answer, the height is estimated
 	for _, node := range nodes {

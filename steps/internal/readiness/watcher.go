@@ -152,23 +152,23 @@ func NewWatcher(session *step.Session, timeouts Patience) *Watcher {
 }
 
 // Observe updates what is known about the validators' pods.
-func (w *Watcher) Observe(ctx context.Context, units *workload.NodeStates, ordinals roster.Ordinals) {
-	w.startErrors.outdated = slices.DeleteFunc(slices.Clone(ordinals), func(ordinal int) bool { return !units.ByOrdinal[ordinal].IsOutdated })
-	w.startErrors.observe(ctx, units.Pods(), ordinals, time.Now())
-	w.missingPods.observe(ctx, units, ordinals, time.Now())
-	w.slowStarts.observe(ctx, units, ordinals, time.Now())
+func (w *Watcher) Observe(ctx context.Context, states *workload.NodeStates, ordinals roster.Ordinals) {
+	w.startErrors.outdated = slices.DeleteFunc(slices.Clone(ordinals), func(ordinal int) bool { return !states.ByOrdinal[ordinal].IsOutdated })
+	w.startErrors.observe(ctx, states.Pods(), ordinals, time.Now())
+	w.missingPods.observe(ctx, states, ordinals, time.Now())
+	w.slowStarts.observe(ctx, states, ordinals, time.Now())
 	var unready, ready []*corev1.Pod
 	for _, ordinal := range ordinals {
-		if pod := units.ByOrdinal[ordinal].Pod; !workload.IsReady(pod) {
+		if pod := states.ByOrdinal[ordinal].Pod; !workload.IsReady(pod) {
 			unready = append(unready, pod)
-		} else if len(ordinals) <= workload.MaxExplainedPods { // in a larger group, most ready pods only wait for the others
+		} else if len(ordinals) <= workload.MaxExplainedPods { // in a larger group, skip the ready pods, which are rarely the cause
 			ready = append(ready, pod)
 		}
 	}
 	causes := w.explainer.Explain(ctx, slices.Concat(unready, ready), time.Now())
 	for _, ordinal := range ordinals {
 		delete(w.startErrors.failures, ordinal)
-		if pod := units.ByOrdinal[ordinal].Pod; pod != nil && causes[pod.Name].Text != "" {
+		if pod := states.ByOrdinal[ordinal].Pod; pod != nil && causes[pod.Name].Text != "" {
 			w.startErrors.failures[ordinal] = causes[pod.Name]
 		}
 	}
@@ -186,8 +186,8 @@ func (w *Watcher) FailureAfterTimeout(limit time.Duration) *StuckError {
 }
 
 // Check observes the validators' pods, and returns the error of a pod that cannot start without intervention.
-func (w *Watcher) Check(ctx context.Context, units *workload.NodeStates, ordinals roster.Ordinals) error {
-	w.Observe(ctx, units, ordinals)
+func (w *Watcher) Check(ctx context.Context, states *workload.NodeStates, ordinals roster.Ordinals) error {
+	w.Observe(ctx, states, ordinals)
 	if stuck := w.PermanentFailure(); stuck != nil {
 		return stuck
 	}

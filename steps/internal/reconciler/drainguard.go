@@ -53,7 +53,7 @@ func (o *Outcome) updateDrainGuard(ctx context.Context, s *step.Session, budgets
 	default:
 		s.ReadMesh(ctx, o.snapshot)
 		o.Waits, o.Unguarded = drainGuard.Open(ctx, func(ctx context.Context) pdb.SafetyCheck {
-			// The snapshot in o.snapshot may be seconds old, so the pods are listed again.
+			// o.snapshot may be seconds old, so the pods are listed again.
 			workloads, err := s.Workload.List(ctx)
 			if err != nil {
 				return func(...pdb.Budget) string { return "the validators' pods cannot be listed" }
@@ -68,7 +68,8 @@ func (o *Outcome) updateDrainGuard(ctx context.Context, s *step.Session, budgets
 
 // doubleSignRiskOfDrain returns why the replacement of an evicted pod could double-sign; empty if it cannot.
 func doubleSignRiskOfDrain(ctx context.Context, s *step.Session, workloads *workload.NodeStates) string {
-	// This condition is current, because checkReturnedKeys has just read the Secrets that a key was moved out of.
+	// The condition KeyReturned reports a consensus key that has reappeared in a Secret from which it was moved away.
+	// The condition is up to date, because checkReturnedKeys has just read those Secrets.
 	keyReturned := network.KeyReturned(s.Network) != ""
 	for _, entry := range s.Network.Status.Roster {
 		ordinal := int(entry.Ordinal)

@@ -17,29 +17,30 @@ import (
 // operation is unfinished.
 
 // annotateStatefulSets updates the annotations for Flux and Argo CD. Call it after the conditions are written,
-// because a GitOps health check reads them once a revision is annotated as reported. It needs no lock: the write
-// carries the StatefulSet's current fencing token, so it fails after a write by any later run.
+// because a GitOps health check reads the ValidatorNetwork's conditions as soon as a revision is annotated as reported.
+// It needs no lock: the write carries the StatefulSet's current fencing token, so it fails after a write by any later
+// run.
 func annotateStatefulSets(ctx context.Context, s *step.Session, workloads *workload.NodeStates, report drift.Report) {
 	rolloutState := rollout.NewPlanner(s.Network, workloads)
 	for _, ordinal := range rolloutState.GitOpsManagedNodes() {
-		unit, annotations := workloads.ByOrdinal[ordinal], rolloutState.GitOpsAnnotations(ordinal)
-		// Keep an existing hold only if a repair follows, which removes the hold when it ends.
-		repairEndsHold := report.Repair != nil && (annotations.Hold != "" || unit.GitOps.RolledBackRevision() != "")
+		nodeState, annotations := workloads.ByOrdinal[ordinal], rolloutState.GitOpsAnnotations(ordinal)
+		// Keep an existing "hold" annotation only if a repair follows. That repair removes the annotation when it ends.
+		repairEndsHold := report.Repair != nil && (annotations.Hold != "" || nodeState.GitOps.RolledBackRevision() != "")
 		annotations.Hold = ""
 		if repairEndsHold {
-			annotations.Hold = unit.GitOps.Hold
+			annotations.Hold = nodeState.GitOps.Hold
 		}
 		annotations.ReportedRevision = ""
 		if report.Rollout.IsOnlyReported() {
-			annotations.ReportedRevision = unit.TemplateRevision
+			annotations.ReportedRevision = nodeState.TemplateRevision
 		}
-		if unit.HasUnobservedChange || unit.GitOps.HasAnnotations(annotations) {
+		if nodeState.HasUnobservedChange || nodeState.GitOps.HasAnnotations(annotations) {
 			continue
 		}
-		change := workload.WriteAuth{Token: unit.GitOps.Token, CheckLock: context.Cause}
-		err := workload.SetGitOpsAnnotations(ctx, s.ClientsOf(ordinal), workloads.Layout.StatefulSetName(ordinal), annotations, change)
+		auth := workload.WriteAuth{Token: nodeState.GitOps.Token, CheckLock: context.Cause}
+		err := workload.SetGitOpsAnnotations(ctx, s.ClientsOf(ordinal), workloads.Layout.StatefulSetName(ordinal), annotations, auth)
 		if err != nil && !fault.HasCode(err, fault.LockLost) {
-			s.Log.Warn("the annotations for "+unit.GitOps.Tool+" are outdated", "error", err)
+			s.Log.Warn("the annotations for "+nodeState.GitOps.Tool+" are outdated", "error", err)
 		}
 	}
 }

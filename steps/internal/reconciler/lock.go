@@ -27,14 +27,16 @@ func readLock(ctx context.Context, s *step.Session, n *v1alpha1.ValidatorNetwork
 	return networkLock.InspectHolder(ctx)
 }
 
-// renewalTolerance is how long beyond the TTL reconcile waits for a holder to renew the lock.
+// renewalTolerance is the time that a holder gets, in addition to the TTL, to renew the lock.
 const renewalTolerance = 5 * time.Second
 
-// isLockAbandoned reports whether the lock may be held by a dead run, and no other run would take it over. An operation
-// that is still recorded as running is excluded, because its repair takes over the lock.
+// isLockAbandoned reports whether the lock might be held by a dead run, and no other run would take it over. If the
+// holder is known to have ended, but its operation is still recorded as running, the result is false, because the
+// repair of that operation takes over the lock.
 func isLockAbandoned(s *step.Session, n *v1alpha1.ValidatorNetwork, state lock.HolderState) bool {
 	if state.IsBusy() {
-		// The holder cannot be looked up, or a repair in this process failed to release the lock.
+		// A busy lock is suspect in two cases: its holder cannot be looked up, or the holder is this process itself,
+		// whose repair has failed to release the lock.
 		return !state.IsRunAlive || state.Info.Holder.Run.UID == s.Common.RunUID
 	}
 	op := n.Status.LastOperation

@@ -57,7 +57,7 @@ var (
 )
 
 const (
-	// minPodStartOrExitTime is the least time that a repair's pod gets to start before it takes the lock, or to exit
+	// minPodStartOrExitTime is the minimum time that a repair's pod gets to start before it takes the lock, or to exit
 	// after it has released the lock.
 	minPodStartOrExitTime = 2 * time.Minute
 	// minTimeWithoutRenewal is how long a renewal must be overdue before the repair counts as lost. It gives a failed
@@ -65,9 +65,11 @@ const (
 	minTimeWithoutRenewal = 20 * time.Second
 )
 
-// followWatcherRoll waits for a repair's workflow for as long as the lock shows that it is active. plannedToken is the
+// followRepair waits for a repair's workflow for as long as the lock shows that it is active. plannedToken is the
 // lock's fencing token at the time when the repair was planned.
-func followRepair(ctx context.Context, s *step.Session, runner runs.Runner, run runs.Run, plannedToken int64, callbacks runs.FollowOptions) (runs.Outcome, error) {
+func followRepair(
+	ctx context.Context, s *step.Session, runner runs.Runner, run runs.Run, plannedToken int64, callbacks runs.FollowOptions,
+) (runs.Outcome, error) {
 	networkLock, err := s.NewReadOnlyLock(s.Network)
 	if err != nil {
 		return runs.Outcome{}, err

@@ -34,17 +34,18 @@ type Options struct {
 	Settings
 	// Show receives the differences before they are repaired.
 	Show func(drift.Report) error
-	// Skip is the summary of a drift that must not be repaired now. It is for callers that have their own
+	// Skip postpones the repair if it equals the summary of the drift report. It is for callers that have their own
 	// backoff.
 	Skip string
 	// Recorded holds a watcher's last status write between reconciliations; nil for a single reconciliation.
 	Recorded *LastStatusWrite
-	// IsWatcher is true for the frequent reconciliations of a watcher, which read only some Secrets.
+	// IsWatcher is true for the frequent reconciliations of a watcher, which read only some of the Secrets each time.
 	IsWatcher bool
 }
 
 func (o Options) driftOptions(s *step.Session, state lock.HolderState, upgrades drift.Upgrades) drift.Options {
-	return drift.Options{MaxChanges: o.Budget, DeadRunCause: state.RunEndReason, Token: state.Info.Token, Upgrades: upgrades, Now: s.Now(), IsContinuous: o.IsWatcher}
+	return drift.Options{MaxChanges: o.Budget, DeadRunCause: state.RunEndReason, Token: state.Info.Token, Upgrades: upgrades,
+		Now: s.Now(), IsContinuous: o.IsWatcher}
 }
 
 // Ending classifies the result of a reconciliation.
@@ -52,20 +53,20 @@ type Ending string
 
 // The possible values of Ending.
 const (
-	InDesiredState Ending = "as-wanted"
-	RunInProgress  Ending = "busy"     // a run is in progress
-	DriftReported  Ending = "reported" // there is drift, but no repair is allowed or needed
-	Repaired       Ending = "repaired"
-	RepairFailed   Ending = "failed" // the repair did not succeed
+	InDesiredState Ending = "as-wanted" // there is no drift
+	RunInProgress  Ending = "busy"      // a run is in progress
+	DriftReported  Ending = "reported"  // there is drift, but no repair is allowed or needed
+	Repaired       Ending = "repaired"  // the repair has succeeded
+	RepairFailed   Ending = "failed"    // the repair did not succeed
 )
 
 // Outcome is the result of one reconciliation.
 type Outcome struct {
 	Ending   Ending
 	Report   drift.Report
-	Message  string // one line
+	Message  string // a one-line summary
 	Workflow string // the name of the repair's Workflow; empty for a repair in this process
-	Failure  error  // of the repair
+	Failure  error  // why the repair has failed
 
 	// Waits is the time since which node drains have been blocked; zero while they are allowed.
 	Waits time.Time
@@ -76,7 +77,8 @@ type Outcome struct {
 	token    int64          // the lock's fencing token on which the decision is based
 }
 
-// The values of the parameter runInProgress of updateDrainGuard, and of duringRun of checkReturnedKeys.
+// Named values for the last argument of updateDrainGuard and of checkReturnedKeys, which says whether a run is in
+// progress.
 const (
 	whileRunActive = true
 	whileNoRun     = false
@@ -94,6 +96,7 @@ func ReconcileOnce(ctx context.Context, s *step.Session, opts Options, runOperat
 	case needsRepair:
 		recordAttempt(ctx, s, outcome.Report.Work)
 		err = runRepair(ctx, s, opts.Settings, runOperation, &outcome)
+	// A consensus key that reappears in a Secret from which it was moved away can double-sign, so check even during a run.
 	case outcome.Ending == RunInProgress:
 		err = checkReturnedKeys(ctx, s, whileRunActive)
 	case outcome.Ending == InDesiredState && network.KeyReturned(s.Network) != "":
@@ -125,7 +128,8 @@ func detectDrift(ctx context.Context, s *step.Session, opts Options) (outcome Ou
 	if err != nil {
 		return outcome, err
 	}
-	desired, _ := order.ValidatorsForCount(int(network.TargetCount(s.Network, network.CountInputs{}))) // if the network lists too few validators, that is reported as drift
+	// The error is ignored, because a network that lists too few validators is reported as drift.
+	desired, _ := order.ValidatorsForCount(int(network.TargetCount(s.Network, network.CountInputs{})))
 	s.Layout, s.DesiredValidators = order, desired
 	// Pending transactions are resolved first, so that the snapshot shows their effects. A run that has started in the
 	// meantime is detected below.
@@ -143,7 +147,7 @@ func detectDrift(ctx context.Context, s *step.Session, opts Options) (outcome Ou
 		return outcome, err
 	}
 	s.ReadMeshForFollowerRestart(ctx, outcome.snapshot, outdatedFollowers(outcome.snapshot.NodeStates))
-	restarts := checkRestarts(ctx, s, outcome.snapshot.NodeStates)
+	restartFailures := checkRestarts(ctx, s, outcome.snapshot.NodeStates)
 	// If a run was active in the meantime, the data read above mixes two states.
 	lockAfter, err := readLock(ctx, s, s.Network)
 	if err != nil {
@@ -153,7 +157,7 @@ func detectDrift(ctx context.Context, s *step.Session, opts Options) (outcome Ou
 		return busyOutcome(lockAfter.Summary()), nil
 	}
 	driftOptions := opts.driftOptions(s, lockAfter, upgrades)
-	driftOptions.RestartFailures = restarts
+	driftOptions.RestartFailures = restartFailures
 	outcome.Report = drift.Find(s.Network, outcome.snapshot, driftOptions)
 	writeStatus := func() error { return recordDrift(ctx, s, outcome.snapshot, outcome.Report, lockAfter.Info.Token) }
 	if err := opts.Recorded.writeUnlessRepeated(s, partialViewFingerprint(outcome.snapshot, outcome.Report), writeStatus); err != nil {
@@ -173,7 +177,7 @@ func releaseDeadLock(ctx context.Context, s *step.Session, opts Options, outcome
 	if err != nil {
 		return state, err
 	}
-	s.Network = n // the drain guard and the check of the keys need the network, even if a run holds the lock
+	s.Network = n // updateDrainGuard and checkReturnedKeys need the network, even if a run holds the lock
 	if state, err = readLock(ctx, s, n); err != nil {
 		return state, err
 	}
@@ -223,13 +227,13 @@ func decideRepair(s *step.Session, opts Options, outcome Outcome, state lock.Hol
 // handleUnreachableChain handles a reconciliation in which no chain node reports the chain's state. It records that in
 // the status, and finds the interrupted operations that must continue regardless.
 func handleUnreachableChain(ctx context.Context, s *step.Session, opts Options, outcome Outcome, state lock.HolderState, cause error) (Outcome, error) {
-	units, listErr := s.Workload.List(ctx) // an interrupted operation continues even if this fails
-	writeStatus := func() error { return recordUnreachable(ctx, s, cause, readSecretKeys(ctx, s, opts, units)) }
+	nodeStates, listErr := s.Workload.List(ctx) // an interrupted operation continues even if this fails
+	writeStatus := func() error { return recordUnreachable(ctx, s, cause, readSecretKeys(ctx, s, opts, nodeStates)) }
 	if err := opts.Recorded.writeUnlessRepeated(s, "no census", writeStatus); err != nil {
 		return outcome, errors.Join(cause, err)
 	}
-	if listErr == nil && canAnnotateForGitOps(ctx, s, units, state) {
-		defer func() { annotateStatefulSets(ctx, s, units, outcome.Report) }()
+	if listErr == nil && canAnnotateForGitOps(ctx, s, nodeStates, state) {
+		defer func() { annotateStatefulSets(ctx, s, nodeStates, outcome.Report) }()
 	}
 	if errors.Is(cause, census.ErrReset) {
 		return outcome, cause // any interrupted operation belongs to the previous chain
@@ -240,7 +244,7 @@ func handleUnreachableChain(ctx context.Context, s *step.Session, opts Options, 
 	}
 	driftOptions := opts.driftOptions(s, state, upgrades)
 	if listErr == nil && errors.Is(cause, census.ErrNoConsensusData) && fault.HasCode(cause, fault.Transient) {
-		driftOptions.NodeStates = units
+		driftOptions.NodeStates = nodeStates
 	}
 	var resumes bool
 	outcome.Report, resumes = drift.FindWithoutChain(s.Network, driftOptions)

@@ -29,8 +29,8 @@ import (
 
 // Request has the parameters of a roll, besides the validators' names.
 type Request struct {
-	AtOnce     operation.RestartLimit
-	NoRollback bool
+	AtOnce     operation.RestartLimit // how many validators may restart together
+	NoRollback bool                   // a pod that fails with the new template keeps that template
 }
 
 // Plan plans the restart of validators.
@@ -48,8 +48,8 @@ func Plan(ctx context.Context, session *step.Session, opts planning.Options, req
 	}
 	recordedPlan.RollingRestart = earlierRoll(session, recordedPlan)
 	isRetry := recordedPlan.RollingRestart != nil && recordedPlan.RollingRestart.RunUID == session.Common.RunUID
-	continued := session.Common.Resume || isRetry
-	if continued && rollbackErr != nil {
+	continuesEarlierRoll := session.Common.Resume || isRetry
+	if continuesEarlierRoll && rollbackErr != nil {
 		return step.Result{}, rollbackErr
 	}
 	snapshot, err := takeUpToDateCensus(ctx, session, opts)
@@ -61,13 +61,13 @@ func Plan(ctx context.Context, session *step.Session, opts planning.Options, req
 		return step.Result{}, err
 	}
 	rolling := chooseRestarts(session, snapshot, request, recordedPlan)
-	if session.Common.Resume && len(haltChange.PodsToRestart) > 0 { // spec.upgrades is the request for this roll
+	if session.Common.Resume && len(haltChange.PodsToRestart) > 0 { // the halt height in spec.upgrades needs these restarts
 		rolling = plan.NewRollingRestart(session.Network, snapshot, session.DesiredValidators, podsForHaltHeightChange(ctx, session, snapshot, haltChange), nil)
 		rolling.RunUID = session.Common.RunUID
 	}
 	rolling.AllowPause = session.MayPauseChain()
 	rolling, exclusionWarnings := excludeUnfitFollowers(ctx, session, gate.New(session, opts.Timeouts), snapshot, rolling, haltChange)
-	if (continued || rollbackErr != nil) && repeatsFailure(session, snapshot, rolling) {
+	if (continuesEarlierRoll || rollbackErr != nil) && repeatsFailure(session, snapshot, rolling) {
 		return step.Result{}, cmp.Or[error](rollbackErr,
 			fault.New(fault.TimedOut, "a validator did not sign with the pod template, so the roll is not continued").
 				WithAdvice("%s, then run: %s", remedy.FixTemplate.WithText("fix the pod template"), remedy.Roll()))
@@ -98,9 +98,9 @@ func Plan(ctx context.Context, session *step.Session, opts planning.Options, req
 	return planning.PrintAndRecord(ctx, session, rollPlan)
 }
 
-// earlierRoll returns the recorded roll that this run may continue, or nil. The watcher (the Deployment that runs the
-// reconciliation) plans each new roll from the observed state, so it continues a recorded roll only when it resumes
-// one.
+// earlierRoll returns the recorded roll that this run may continue, or nil. A repair that runs inside the watcher (the
+// Deployment that reconciles continuously) is planned from the observed state. It therefore ignores the recorded roll,
+// unless it was started to resume that roll.
 func earlierRoll(session *step.Session, recorded plan.Plan) *plan.RollingRestart {
 	if session.IsRepairInWatcher() && !session.Common.Resume {
 		return nil
@@ -108,7 +108,8 @@ func earlierRoll(session *step.Session, recorded plan.Plan) *plan.RollingRestart
 	return recorded.RollingRestart.WithCurrentOrdinals(session.Layout)
 }
 
-// repeatsFailure reports whether a roll would deploy a template with which a validator has failed.
+// repeatsFailure reports whether a roll would deploy a pod template with which a validator has already failed to sign.
+// An automatic continuation must not take down more validators with that template.
 func repeatsFailure(session *step.Session, snapshot *census.Census, rolling plan.RollingRestart) bool {
 	return rolling.DeploysTemplate && rollout.NewPlanner(session.Network, snapshot.NodeStates).HasFailedTemplate(rolling.RemainingNodes(snapshot)...) &&
 		!control.Disabled("failed-revisions")
@@ -127,7 +128,8 @@ func takeUpToDateCensus(ctx context.Context, session *step.Session, opts plannin
 }
 
 // checkEarlierAttempt returns an error if this run is a retry that must not continue: the pod template has changed
-// since the earlier attempt, or a restart of that attempt has failed.
+// since the earlier attempt, or a restart of that attempt has failed. The status keeps a transition (a record of
+// unfinished work) for each restarted validator that has not signed yet.
 func checkEarlierAttempt(session *step.Session, snapshot *census.Census, earlier *plan.RollingRestart) error {
 	if earlier == nil || earlier.RunUID != session.Common.RunUID {
 		return nil
@@ -155,10 +157,10 @@ func checkEarlierAttempt(session *step.Session, snapshot *census.Census, earlier
 func checkTemplateUnchangedSinceStart(
 	ctx context.Context, session *step.Session, snapshot *census.Census, rolling plan.RollingRestart, earlier *plan.RollingRestart,
 ) error {
-	attempt := slices.IndexFunc(session.Network.Status.History, func(op v1alpha1.Operation) bool {
+	attemptIndex := slices.IndexFunc(session.Network.Status.History, func(op v1alpha1.Operation) bool {
 		return op.Run.UID == session.Common.RunUID && op.StartedAt != nil
 	})
-	retried := attempt >= 0 && session.Network.Status.LastOperation != nil && session.Network.Status.LastOperation.Retries > 0
+	retried := attemptIndex >= 0 && session.Network.Status.LastOperation != nil && session.Network.Status.LastOperation.Retries > 0
 	hasOwnPlan := earlier != nil && earlier.RunUID == session.Common.RunUID
 	needsCheck := retried && rolling.DeploysTemplate && !session.Common.Repair
 	if !needsCheck || hasOwnPlan {
@@ -166,16 +168,16 @@ func checkTemplateUnchangedSinceStart(
 	}
 	checked := map[string]bool{}
 	for _, ordinal := range rolling.RemainingNodes(snapshot) {
-		unit := snapshot.NodeStates.ByOrdinal[ordinal]
-		if !unit.IsOutdated || checked[unit.TemplateRevision] {
+		state := snapshot.NodeStates.ByOrdinal[ordinal]
+		if !state.IsOutdated || checked[state.TemplateRevision] {
 			continue
 		}
-		checked[unit.TemplateRevision] = true
-		templateCreated, err := workload.RevisionCreated(ctx, session.ClientsOf(ordinal), unit.TemplateRevision)
+		checked[state.TemplateRevision] = true
+		templateCreated, err := workload.RevisionCreated(ctx, session.ClientsOf(ordinal), state.TemplateRevision)
 		if err != nil {
 			return err
 		}
-		if templateCreated.After(session.Network.Status.History[attempt].StartedAt.Time) {
+		if templateCreated.After(session.Network.Status.History[attemptIndex].StartedAt.Time) {
 			return templateChangedError()
 		}
 	}
@@ -197,7 +199,7 @@ func chooseRestarts(session *step.Session, snapshot *census.Census, request Requ
 	}
 	switch resume := session.Common.Resume; {
 	case resume && (reportsOnly || nothingRecorded):
-	// The run only finishes the restarts that are already recorded.
+	// Start no restart. The run only finishes the restarts that an earlier run has begun.
 	case resume && templateChanged():
 	// Restart nothing, because no user has requested the current template.
 	case earlier != nil && (resume || earlier.RunUID == session.Common.RunUID):

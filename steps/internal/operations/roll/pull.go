@@ -13,7 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/imagepull"
 )
 
-// pullImages makes the Kubernetes nodes pull the images of the whole rolling restart, so that no validator misses
+// pullImages pulls the images of the whole rolling restart onto the Kubernetes nodes, so that no validator misses
 // blocks during a download. It pulls once, before the first batch that stops a working chain node, and returns an error
 // if a pull fails. If waited is true, the state may have changed during the pull, and the caller must choose the batch
 // again.
@@ -24,10 +24,10 @@ func (r *roller) pullImages(ctx context.Context, batch map[int]*v1alpha1.Transit
 		return false, nil
 	}
 	r.imagesPulled = true
-	facts := rollout.NewPlanner(r.session.Network, snapshot.NodeStates)
+	planner := rollout.NewPlanner(r.session.Network, snapshot.NodeStates)
 	var restarts []restartcheck.Restart
 	for _, ordinal := range r.RemainingNodes(snapshot) {
-		target := facts.RestartTarget(ordinal, rollout.RestartRequest{DeploysTemplate: r.DeploysTemplate, NoRollback: r.NoRollback})
+		target := planner.RestartTarget(ordinal, rollout.RestartRequest{DeploysTemplate: r.DeploysTemplate, NoRollback: r.NoRollback})
 		t := &v1alpha1.Transition{
 			Kind: v1alpha1.TransitionRestart, FromRevision: target.FromRevision, ToRevision: target.ToRevision, NoRollback: target.NoRollback,
 		}

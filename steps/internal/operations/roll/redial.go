@@ -43,13 +43,15 @@ func (r *roller) redial(ctx context.Context, batch map[int]*v1alpha1.Transition)
 // redials.
 const maxFailedRolls = 3
 
-// maxRedials returns how often this run may redial one validator. It is 0 if the periodic reconciliation has failed
-// repeatedly: if the node's settings name no other peer, each redial only makes the validator miss more blocks. The
-// removal of a halt height is worth that cost.
+// maxRedials returns how often this run may redial one validator. A repair by the periodic reconciliation gets no
+// redials after maxFailedRolls failures, because they evidently do not help: if the node's settings name no other peer,
+// each redial only makes the validator miss more blocks. The exception is a roll that removes a halt height, because
+// the nodes would otherwise stop at that height.
 func (r *roller) maxRedials(snapshot *census.Census) int {
 	failed := r.Resumptions
 	for i, op := range network.OperationsNewestFirst(r.session.Network) {
-		if op.Type != operation.Roll || i > 2*maxFailedRolls { // each attempt may be followed by a run that only verifies its last redial
+		// Look at twice as many operations, because each failed roll may be followed by a run that only verifies its last redial.
+		if op.Type != operation.Roll || i > 2*maxFailedRolls {
 			break
 		}
 		if op.Phase == v1alpha1.OperationFailed {

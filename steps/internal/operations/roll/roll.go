@@ -33,6 +33,7 @@ import (
 
 // Limits bound a roll.
 type Limits struct {
+	// AtOnce is how many validators may restart together.
 	AtOnce operation.RestartLimit
 	// UnavailableWait is how long to wait for an unavailable validator before a restart is refused.
 	UnavailableWait step.WaitLimit
@@ -66,11 +67,11 @@ type roller struct {
 	pacer   *pacer
 	plan.RollingRestart
 	restartCount map[int]int     // how often this run has restarted each validator, by ordinal
-	redialCount  map[int]int     // how often it has restarted a validator only so that its node dials its peers again
+	redialCount  map[int]int     // how often this run has restarted each validator only to make it dial its peers, by ordinal
 	seenSigning  roster.Ordinals // the validators that this run has seen sign
 	jailedNames  []string        // restarted validators that cannot sign until they are unjailed
 	imagesPulled bool            // the images were pulled in advance
-	chainHalted  bool            // the last batch was chosen on a halted chain
+	chainHalted  bool            // the last poll found the chain halted, or suspected a halt
 
 	haltHeightConfirmed map[types.UID]bool // the pods whose node has confirmed its halt height
 }
@@ -127,9 +128,10 @@ func (r *roller) run(ctx context.Context) (step.Result, error) {
 	return r.result(), requireNoOutdatedPod(r.session, r.runner.LastCensus)
 }
 
-// requireNoOutdatedPod returns an error if a user has rolled the whole network, and a pod had to keep its old revision.
-// It is the last check of a roll, because the other pods may need the new template urgently. A run of the periodic
-// reconciliation skips the check, because the reconciliation reports outdated pods itself.
+// requireNoOutdatedPod returns an error if a user has rolled the whole network, and an unstaked pod still has the
+// binary from before a chain upgrade, which a roll does not replace. The check runs after the restarts instead of
+// preventing them, because the other pods may need the new template urgently. A run of the periodic reconciliation
+// skips the check, because the reconciliation reports outdated pods itself.
 func requireNoOutdatedPod(session *step.Session, snapshot *census.Census) error {
 	wholeNetwork := session.Common.Operation == operation.Roll && len(session.Common.Names) == 0
 	if !wholeNetwork || session.Common.Resume || session.IsStartedByReconcile() {
@@ -155,7 +157,7 @@ func (r *roller) result() step.Result {
 const maxRestarts = 3
 
 // signatureEvidenceLifetime is how long the signatures that verified the previous batch count as evidence that the
-// chain is running. They expire because the run may spend time on a redial after it has seen them.
+// chain is running. The evidence expires, because a redial may take place between that verification and the next batch.
 const signatureEvidenceLifetime = 5 * time.Second
 
 // awaitNextBatch waits until a batch of validators may be restarted, and returns their transitions and nodes. The batch is
@@ -175,10 +177,10 @@ func (r *roller) awaitNextBatch(ctx context.Context) (batch map[int]*v1alpha1.Tr
 // batchWait holds the state of the wait for the next batch.
 type batchWait struct {
 	*roller
-	startHeight    int64 // the height of the plan, or else the height at the first poll
+	startHeight    int64 // a block above this height shows that the chain runs; from the plan or the first poll
 	batch          map[int]*v1alpha1.Transition
 	nodes          []census.Validator // the nodes of the batch
-	onlyReconnects bool               // the batch only reconnects a node
+	onlyReconnects bool               // the batch is a redial
 	// justSawBlocks is true if the verification of the previous batch has just seen new blocks.
 	justSawBlocks bool
 }
@@ -190,7 +192,7 @@ func (w *batchWait) takeCensus(ctx context.Context) (*census.Census, error) {
 	return w.runner.TakeCensusWithPeers(ctx)
 }
 
-func (w *batchWait) poll(ctx context.Context, pulse *step.BlockMonitor) (_ step.PollResult, err error) {
+func (w *batchWait) poll(ctx context.Context, monitor *step.BlockMonitor) (_ step.PollResult, err error) {
 	snapshot, err := w.takeCensus(ctx)
 	if err != nil {
 		return step.PollResult{}, err
@@ -206,9 +208,11 @@ func (w *batchWait) poll(ctx context.Context, pulse *step.BlockMonitor) (_ step.
 		w.startHeight = snapshot.Height
 	}
 	remaining := w.RemainingNodes(snapshot).Union(w.stoppedSigning(snapshot))
-	w.chainHalted = snapshot.IsHalted() || pulse.IsHaltSuspected()
+	w.chainHalted = snapshot.IsHalted() || monitor.IsHaltSuspected()
+	// A restart needs evidence that the chain runs, because the recent signatures are stale otherwise. An idle chain
+	// produces blocks only for transactions, so it cannot give that evidence.
 	chainAdvances := w.justSawBlocks || snapshot.Height > w.startHeight ||
-		pulse.IsIdle() || control.Disabled("restart-quorum")
+		monitor.IsIdle() || control.Disabled("restart-quorum")
 	removesHaltHeight := func() bool {
 		return snapshot.IsHalted() && plan.PendingHaltHeight(w.session.Network, snapshot, w.session.DesiredValidators).IsRemoval()
 	}
@@ -233,7 +237,7 @@ func (w *batchWait) poll(ctx context.Context, pulse *step.BlockMonitor) (_ step.
 	if err := w.requireNoneScaledDown(snapshot); err != nil && refusal != nil {
 		return step.PollResult{}, err
 	}
-	return w.setBatch(ctx, pulse, snapshot, chosen, refusal)
+	return w.setBatch(ctx, monitor, snapshot, chosen, refusal)
 }
 
 // checkMayContinue ends the roll if a validator was jailed, a restarted pod has failed, or a halt height is at risk.
@@ -251,7 +255,8 @@ func (r *roller) checkMayContinue(ctx context.Context, snapshot *census.Census) 
 	return r.checkHaltHeightReachableInTime(ctx, snapshot)
 }
 
-// hasTimeForTrials reports whether the roll can wait for trials: the chain is not halted, and no halt height is pending.
+// hasTimeForTrials reports whether the roll can wait for trials, the periods for which pods with a new template must
+// stay ready. It can if the chain is not halted, and no halt height has to be set or removed.
 func (r *roller) hasTimeForTrials(snapshot *census.Census) bool {
 	return !r.chainHalted && !snapshot.IsHalted() && plan.PendingHaltHeight(r.session.Network, snapshot, r.session.DesiredValidators).Empty()
 }
@@ -259,9 +264,9 @@ func (r *roller) hasTimeForTrials(snapshot *census.Census) bool {
 // setBatch sets the batch to the chosen validators, or to a node that needs a redial first. refusal is the reason why
 // no validator was chosen, if any.
 func (w *batchWait) setBatch(
-	ctx context.Context, pulse *step.BlockMonitor, snapshot *census.Census, chosen []census.Validator, refusal error,
+	ctx context.Context, monitor *step.BlockMonitor, snapshot *census.Census, chosen []census.Validator, refusal error,
 ) (_ step.PollResult, err error) {
-	if validator := w.findRecentlyDisconnected(snapshot, chosen); validator != nil && !pulse.IsIdle() {
+	if validator := w.findRecentlyDisconnected(snapshot, chosen); validator != nil && !monitor.IsIdle() {
 		return step.Waiting(snapshot.DisplayName(validator.Ordinal) + " to sign again after the previous restart").WithProgress(true), nil
 	}
 	dependent := plan.NextRestartToReconnect(w.session.Network, snapshot, refusal, w.redialCount, w.maxRedials(snapshot))
@@ -326,14 +331,16 @@ func (r *roller) chooseBatch(ctx context.Context, snapshot *census.Census, remai
 // chooseWhileHalted returns the next batch on a halted chain. It returns an error if all candidates are still starting.
 // Those nodes may end the halt by themselves, and the roll can then run with all its checks.
 func (r *roller) chooseWhileHalted(snapshot *census.Census, remaining roster.Ordinals) ([]census.Validator, error) {
-	if len(r.restartCount) > 0 { // the chain halted during this roll, which does not justify giving all sentries an untested template
+	// If the chain has halted during this roll, the new template may be the cause. The followers (non-validator nodes,
+	// such as sentries) must then not all get that template at once.
+	if len(r.restartCount) > 0 {
 		remaining = roster.WithoutFollowers(remaining)
 	}
 	batch, err := plan.RestartsWhileHalted(snapshot, remaining)
-	failing := func(validator census.Validator) bool {
+	isPastStartup := func(validator census.Validator) bool {
 		return !gate.IsFreshlyRestarted(snapshot, validator.Pod, plan.RestartTime(r.session.Network))
 	}
-	if err != nil || slices.ContainsFunc(batch, failing) {
+	if err != nil || slices.ContainsFunc(batch, isPastStartup) {
 		return batch, err
 	}
 	return nil, fault.New(fault.Refused, "the chain is halted at height %d, and %s is still starting", snapshot.Height,
@@ -371,7 +378,7 @@ func (r *roller) planTransitions(
 	return batch, nil
 }
 
-// checkAllSigning fails a roll that has restarted every validator if a validator is not signing.
+// checkAllSigning is called after the last restart. It returns an error if a validator is not signing.
 func (r *roller) checkAllSigning(snapshot *census.Census) error {
 	switch firstNotSigning := r.firstNotSigning(snapshot); {
 	case firstNotSigning != "" && r.chainHalted:

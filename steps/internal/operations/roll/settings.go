@@ -20,10 +20,10 @@ type settingsWarnings map[remedy.Advice]bool
 // logUnknownSettings logs the unknown configuration keys of the restarted nodes in batch. It reads them from the pod's
 // log, where rollcall-node, the optional wrapper of the chain's binary, reports them at startup.
 func (logged settingsWarnings) logUnknownSettings(
-	ctx context.Context, session *step.Session, units *workload.NodeStates, batch map[int]*v1alpha1.Transition,
+	ctx context.Context, session *step.Session, states *workload.NodeStates, batch map[int]*v1alpha1.Transition,
 ) {
 	for _, ordinal := range slices.Sorted(maps.Keys(batch)) {
-		pod := units.ByOrdinal[ordinal].Pod
+		pod := states.ByOrdinal[ordinal].Pod
 		if !nodepod.UsesWrapper(workload.NodeContainer(pod)) {
 			continue
 		}
@@ -38,7 +38,7 @@ func (logged settingsWarnings) logUnknownSettings(
 		for _, text := range warnings {
 			if !logged[text] {
 				logged[text] = true
-				session.Warn(remedy.New("%s: %s", units.Layout.DisplayName(ordinal), text))
+				session.Warn(remedy.New("%s: %s", states.Layout.DisplayName(ordinal), text))
 			}
 		}
 	}

@@ -15,7 +15,8 @@ import (
 // This file checks that a rolling restart ("roll") does not stop other validators from signing. A census is a snapshot
 // of the pods and the chain, with the latest commits.
 
-// stoppedSigning returns the validators that this run has restarted, and that have stopped signing since.
+// stoppedSigning returns the validators that this run has restarted, and that have stopped signing since. The roll
+// restarts them again, so a validator that has used up its maxRestarts is left out.
 func (r *roller) stoppedSigning(snapshot *census.Census) (notSigning roster.Ordinals) {
 	const recentCommits = 3
 	for _, validator := range snapshot.Validators {
@@ -58,7 +59,8 @@ func (r *roller) requireNoneJailed(snapshot *census.Census) error {
 }
 
 // firstNotSigning returns the name of a desired validator that is in the consensus set and is not signing, or of a
-// restarted node that its remote signer no longer uses. It returns "" if there is none.
+// restarted node that does not vote while its validator signs through another node. It returns "" if there is none. A
+// roll of only followers (non-validator nodes) ignores the validators that it has never seen sign.
 func (r *roller) firstNotSigning(snapshot *census.Census) string {
 	onlyFollowers := len(r.Ordinals) > 0 && roster.IsFollower(r.Ordinals[0])
 	for _, validator := range snapshot.AllNodes() {
@@ -78,7 +80,7 @@ const resumeBlocks = 5
 
 // findRecentlyDisconnected returns a chosen validator that may have stopped signing only because the previous restart
 // disconnected it, or nil. The roll must wait until that validator signs again. Otherwise the validator would count as
-// already down, and its restart would get no deadline for a rollback before it is jailed.
+// already down. Its restart would then lack the deadline at which a failing pod is rolled back to avoid a jailing.
 func (w *batchWait) findRecentlyDisconnected(snapshot *census.Census, chosen []census.Validator) *census.Validator {
 	if !w.justSawBlocks || w.chainHalted || snapshot.Height >= w.startHeight+resumeBlocks {
 		return nil
@@ -101,5 +103,6 @@ func (r *roller) requireNoneScaledDown(snapshot *census.Census) error {
 	}
 	return fault.New(fault.Refused, "%s is in the consensus set, but its StatefulSet was scaled down, so no further validator is restarted",
 		snapshot.DisplayName(missing[0])).
-		WithAdvice("start the missing pods with %s, then %s", remedy.Scale(network.TargetCount(r.session.Network, network.CountInputs{})), remedy.RunCommandAgain)
+		WithAdvice("start the missing pods with %s, then %s",
+			remedy.Scale(network.TargetCount(r.session.Network, network.CountInputs{})), remedy.RunCommandAgain)
 }

@@ -30,7 +30,7 @@ func (r *roller) describeTemplateChange(ctx context.Context) error {
 	})
 	var fields []metav1.ManagedFieldsEntry
 	for _, o := range oneNodePerSet {
-		// After an error, the message merely lacks the manager's name.
+		// A failed read is ignored, because the message then only lacks the manager's name.
 		if set, err := workload.StatefulSetOf(ctx, r.session.Clients, r.session.Layout, o); err == nil {
 			fields = append(fields, set.ManagedFields...)
 		}

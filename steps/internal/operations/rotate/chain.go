@@ -26,8 +26,8 @@ import (
 // last block. timeout bounds the wait for that block. With a remote signer it also waits until the user has swapped the
 // signers.
 func (rot *rotation) changeOnChain(ctx context.Context, ordinal int, timeout step.WaitLimit) (message string, err error) {
-	pending, title := rot.PendingTransition(ordinal), rot.session.Layout.DisplayName(ordinal)
-	message = fmt.Sprintf("the chain has consensus key %s for %s", pending.ToKey, title)
+	pending, displayName := rot.PendingTransition(ordinal), rot.session.Layout.DisplayName(ordinal)
+	message = fmt.Sprintf("the chain has consensus key %s for %s", pending.ToKey, displayName)
 	if err := staking.AwaitTx(ctx, rot.session, ordinal); err != nil {
 		return "", err
 	}
@@ -37,9 +37,9 @@ func (rot *rotation) changeOnChain(ctx context.Context, ordinal int, timeout ste
 			return "", err
 		}
 		if receipt.Sent {
-			message = fmt.Sprintf("%s signs with key %s from height %d", title, pending.ToKey, receipt.Effective)
+			message = fmt.Sprintf("%s signs with key %s from height %d", displayName, pending.ToKey, receipt.Effective)
 			rot.session.RecordEvent(ctx, network.EventNormal, "KeyRotated",
-				fmt.Sprintf("%s: the chain uses consensus key %s from height %d (transaction %s)", title, pending.ToKey, receipt.Effective, receipt.Hash))
+				fmt.Sprintf("%s: the chain uses consensus key %s from height %d (transaction %s)", displayName, pending.ToKey, receipt.Effective, receipt.Hash))
 			if err := rot.awaitHeight(ctx, "the old key's last block", receipt.Effective-1, timeout); err != nil {
 				return "", err
 			}
@@ -48,7 +48,8 @@ func (rot *rotation) changeOnChain(ctx context.Context, ordinal int, timeout ste
 	if err := rot.recordRotated(ctx, ordinal); err != nil {
 		return "", err
 	}
-	// A node with a local key does not listen for a remote signer until it is restarted.
+	// Wait for the swap only if both the old and the new key are in remote signers. A node that still has a local key
+	// does not listen for a remote signer until it is restarted.
 	if pending.RemoteSigner && network.RosterEntryOf(rot.session.Network, ordinal).RemoteSigner {
 		err = rot.awaitSignerSwap(ctx, ordinal)
 	}
@@ -56,8 +57,8 @@ func (rot *rotation) changeOnChain(ctx context.Context, ordinal int, timeout ste
 }
 
 // recordRotated records in the status that the chain has the new key. It also recomputes the height at which the
-// validator would be jailed for downtime, because the validator starts to miss blocks only now, however long the run
-// has waited.
+// validator would be jailed for downtime. The earlier value is too low if the run has waited since, because the
+// validator misses blocks only from the key change on.
 func (rot *rotation) recordRotated(ctx context.Context, ordinal int) error {
 	pending := rot.PendingTransition(ordinal)
 	if pending.JailHeight > 0 {
@@ -74,17 +75,18 @@ func (rot *rotation) recordRotated(ctx context.Context, ordinal int) error {
 }
 
 // blocksUntilJail returns the chain's height, and how many blocks the validator may miss after that height. The chain
-// may count the missed blocks under either key, so the smaller number applies.
+// may count the missed blocks under either key, so the smaller number applies. Both results are 0 if the chain does not
+// jail for downtime.
 func (rot *rotation) blocksUntilJail(ctx context.Context, ordinal int) (height, blocks int64, err error) {
-	jailer, ok := rot.session.Adapter.(chain.DowntimeLimiter)
+	limiter, ok := rot.session.Adapter.(chain.DowntimeLimiter)
 	if !ok {
 		return 0, 0, nil
 	}
 	pending, operator := rot.PendingTransition(ordinal), network.RosterEntryOf(rot.session.Network, ordinal).Operator
 	id := chain.Identity{Operator: operator, Address: pending.ToKey}
 	record, errRecord := rot.session.Adapter.Record(ctx, id)
-	blocksWithNewKey, errNew := jailer.MissableBlocks(ctx, id)
-	blocksWithOldKey, errOld := jailer.MissableBlocks(ctx, chain.Identity{Operator: operator, Address: pending.FromKey})
+	blocksWithNewKey, errNew := limiter.MissableBlocks(ctx, id)
+	blocksWithOldKey, errOld := limiter.MissableBlocks(ctx, chain.Identity{Operator: operator, Address: pending.FromKey})
 	if blocksWithNewKey < 0 { // the chain does not count missed blocks
 		return 0, 0, nil
 	}
@@ -109,7 +111,8 @@ func (rot *rotation) runsNewKey(ctx context.Context, ordinal int) bool {
 	if err != nil || pending.RemoteSigner {
 		return false
 	}
-	if gate.OldPodStillExists(workloads.ByOrdinal[ordinal], pending) || control.Disabled("rotation-after-a-lost-pod") { // the pod has not been replaced
+	// A node loads its key only at startup, so the pod from before the rotation cannot have the new key.
+	if gate.OldPodStillExists(workloads.ByOrdinal[ordinal], pending) || control.Disabled("rotation-after-a-lost-pod") {
 		return false
 	}
 	node, responds := rot.NodeStatuses(ctx, nil, roster.Ordinals{ordinal})[ordinal]
@@ -136,7 +139,7 @@ func (rot *rotation) sendOrAbandon(ctx context.Context, ordinal int) (chain.Rece
 	if !canRotate || secretChanged || needsAbsentUser {
 		return chain.Receipt{}, rot.abandon(ctx, ordinal)
 	}
-	// Wait until the chain keeps its quorum without this validator. That check is pointless once the validator has
+	// Wait until the chain would keep its quorum without this validator. That check is pointless once the validator has
 	// stopped signing with the old key.
 	oldKeyIsUnused := func(ctx context.Context) bool {
 		return rot.chainHasNewKey(ctx, ordinal) || rot.runsNewKey(ctx, ordinal)
@@ -151,7 +154,7 @@ func (rot *rotation) sendOrAbandon(ctx context.Context, ordinal int) (chain.Rece
 		if abandonErr := rot.abandon(ctx, ordinal); abandonErr != nil || rot.PendingTransition(ordinal) == nil {
 			return receipt, errors.Join(err, abandonErr)
 		}
-		return receipt, nil // rejected because an earlier transaction has already rotated the key
+		return receipt, nil // abandon has kept the rotation, so an earlier transaction has already rotated the key
 	}
 	return receipt, err
 }
@@ -174,8 +177,8 @@ func sendRotationTx(ctx context.Context, s *step.Session, ordinal int) (chain.Re
 	receipt, err := sender.Transact(ctx, signingKeys, v1alpha1.TxRotate, func(origin chain.Origin) (chain.Receipt, error) {
 		return rotator.Rotate(ctx, chain.UnstakeRequest{Keys: signingKeys, Origin: origin})
 	})
-	// Only warn if the transaction's outcome cannot be recorded. The next run then looks the outcome up, and the
-	// restart of the pod must not be delayed.
+	// If the transaction's outcome cannot be recorded, only log a warning, because an error would delay the restart of
+	// the pod. The next run looks the outcome up.
 	noOtherStatusChange := func(*v1alpha1.ValidatorNetwork) bool { return false }
 	if err := sender.Close(ctx, noOtherStatusChange); err != nil {
 		s.Log.Warn("cannot record the outcome of the transaction", "validator", s.LogID(ordinal), "error", err)
@@ -183,8 +186,9 @@ func sendRotationTx(ctx context.Context, s *step.Session, ordinal int) (chain.Re
 	return receipt, err
 }
 
-// abandon removes the pending rotation from the status, unless a transaction of an interrupted run takes effect. While
-// such a transaction is pending, the rotation is marked as stalled, which means that it needs the user's attention.
+// abandon removes the pending rotation from the status, unless the chain turns out to have the new key, because an
+// interrupted run has already sent the transaction. While the outcome of such a transaction is unknown, the rotation
+// stays, and is marked as stalled (needing the user's attention).
 func (rot *rotation) abandon(ctx context.Context, ordinal int) error {
 	if err := staking.AwaitTx(ctx, rot.session, ordinal); err != nil {
 		return err
@@ -195,11 +199,11 @@ func (rot *rotation) abandon(ctx context.Context, ordinal int) error {
 	var rotated bool
 	timeout := step.WaitLimit{Blocks: 2 * unrecordedTxBlocks, MinDuration: time.Minute}
 	err := rot.session.WaitOnBlocks(ctx, "a rotation that may have been sent",
-		timeout, rot.Timeouts.ReadyPoll, func(ctx context.Context, liveness *step.BlockMonitor) (step.PollResult, error) {
+		timeout, rot.Timeouts.ReadyPoll, func(ctx context.Context, monitor *step.BlockMonitor) (step.PollResult, error) {
 			entry, pending := network.RosterEntryOf(rot.session.Network, ordinal), rot.PendingTransition(ordinal)
 			record, err := rot.session.Adapter.Record(ctx, chain.Identity{Operator: entry.Operator, Address: entry.Address})
 			rotated = record.Address == pending.ToKey
-			done := err == nil && (rotated || liveness.BlockCount() >= unrecordedTxBlocks || liveness.IsIdle())
+			done := err == nil && (rotated || monitor.BlockCount() >= unrecordedTxBlocks || monitor.IsIdle())
 			return step.DoneIf(done, fmt.Sprintf("%d blocks without it", unrecordedTxBlocks)), err
 		})
 	if err != nil || rotated {
@@ -226,10 +230,10 @@ func (rot *rotation) awaitHeight(ctx context.Context, description string, height
 
 // awaitSignerSwap waits until the user has replaced the remote signer with a signer that has the new key.
 func (rot *rotation) awaitSignerSwap(ctx context.Context, ordinal int) error {
-	key, title := rot.PendingTransition(ordinal).ToKey, rot.session.Layout.DisplayName(ordinal)
+	key, displayName := rot.PendingTransition(ordinal).ToKey, rot.session.Layout.DisplayName(ordinal)
 	rot.session.RecordEvent(ctx, network.EventNormal, "SwapSigners",
-		fmt.Sprintf("%s: permanently stop the signer with the old key, and start the signer with key %s", title, key))
-	instructions := fmt.Sprintf("%s to sign with key %s: permanently stop its old signer, and start the signer with this key", title, key)
+		fmt.Sprintf("%s: permanently stop the signer with the old key, and start the signer with key %s", displayName, key))
+	instructions := fmt.Sprintf("%s to sign with key %s: permanently stop its old signer, and start the signer with this key", displayName, key)
 	return rot.AwaitUserAction(ctx, ordinal, instructions, func(ctx context.Context, _ *gate.PodActions) (step.PollResult, error) {
 		observed, err := rot.TakeCensus(ctx, ordinal)
 		// A jailed validator cannot sign, so do not wait for it. The pod's restart later shows which key its node has.

@@ -58,8 +58,8 @@ func Plan(ctx context.Context, s *step.Session) (step.Result, error) {
 	if err := upgrade.CheckKeyRestart(ctx, s, observed, ordinal); err != nil {
 		return step.Result{}, err
 	}
-	// A chain node reports the key that it had at startup, and does not start without its remote signer. With a remote
-	// signer, another node must therefore observe the new signatures.
+	// With a remote signer, another chain node must observe the new signatures. The validator's own node cannot confirm
+	// the change: it keeps reporting the key that it had at startup, and does not start without its signer.
 	if keysByOrdinal[ordinal].HasRemoteSigner {
 		if err := observed.RequireOtherObserver(ordinal, observed.DisplayName(ordinal)+" signs with its new remote signer"); err != nil {
 			return step.Result{}, err
@@ -81,9 +81,11 @@ func Plan(ctx context.Context, s *step.Session) (step.Result, error) {
 	return planning.PrintAndRecord(ctx, s, rotationPlan)
 }
 
-// checkHasPod returns an error if a new key would be registered for a validator whose pod is scaled away.
+// checkHasPod returns an error if a new key would be registered for a validator whose StatefulSet was scaled down, so
+// that it has no pod.
 func checkHasPod(s *step.Session, observed *census.Census, ordinal int, newAddress string) error {
-	if validator := observed.Get(ordinal); validator == nil || observed.NodeStates.ByOrdinal[ordinal].ExpectsPod || validator.StakingRecord.Address == newAddress {
+	validator := observed.Get(ordinal)
+	if validator == nil || observed.NodeStates.ByOrdinal[ordinal].ExpectsPod || validator.StakingRecord.Address == newAddress {
 		return nil
 	}
 	return fault.New(fault.Refused, "%s has no pod that could sign with the new key", observed.DisplayName(ordinal)).
@@ -106,7 +108,7 @@ func nothingToRotate(ctx context.Context, s *step.Session, observed *census.Cens
 }
 
 // runsWithKey reports whether a validator's node runs with the key that has the given address. If the node has not
-// responded, the key's recent votes decide.
+// responded, the pod must be ready, and the key must have signed recently.
 func runsWithKey(observed *census.Census, validator *census.Validator, address string) bool {
 	if validator.Node != nil {
 		return validator.Node.Address == address
@@ -123,7 +125,8 @@ func continueRotation(ctx context.Context, s *step.Session, ordinal int, newAddr
 			WithAdvice("%s, and %s", remedy.SupplyNewKey.WithText("put that key into the Secret"), remedy.RunAgain)
 	}
 	return planning.PrintAndRecord(ctx, s, &plan.Plan{
-		Operation: operation.Rotate, DesiredCount: len(s.DesiredValidators), Replicas: len(s.DesiredValidators), Height: pending.Height, NewKeyAddress: newAddress,
+		Operation: operation.Rotate, DesiredCount: len(s.DesiredValidators), Replicas: len(s.DesiredValidators),
+		Height: pending.Height, NewKeyAddress: newAddress,
 		RollingRestart: &plan.RollingRestart{Ordinals: roster.Ordinals{ordinal}},
 		Changes: []plan.Change{{Ordinal: ordinal, Pod: s.Layout.Name(ordinal), Address: pending.FromKey,
 			State: string(network.RosterEntryOf(s.Network, ordinal).State), Action: "new key"}},

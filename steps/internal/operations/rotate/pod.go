@@ -17,8 +17,9 @@ import (
 // Restart restarts the pod of the plan's validator, so that it loads the key that the chain now has.
 func Restart(ctx context.Context, s *step.Session, runner *restart.Runner, recorded plan.Plan) (_ step.Result, err error) {
 	ordinal, restarts := recorded.SubjectOrdinal(s.Layout), 0
-	// If no rotation is pending, an earlier attempt of the step has restarted the pod. That attempt may have ended with
-	// a jailing, so observe the chain for the check below. Census stores its result in runner.Last.
+	// If no rotation is pending, an earlier attempt of the step has restarted the pod. The validator may have been
+	// jailed during that attempt, so observe the chain for RequireUnjailed below. TakeCensus stores its result in
+	// runner.LastCensus.
 	if runner.PendingTransition(ordinal) == nil {
 		_, err = runner.TakeCensus(ctx, ordinal)
 	} else {
@@ -29,7 +30,8 @@ func Restart(ctx context.Context, s *step.Session, runner *restart.Runner, recor
 	if err == nil {
 		err = plan.RequireUnjailed(runner.LastCensus, ordinal, "has changed")
 	}
-	if err == nil && !runner.LastCensus.NodeStates.ByOrdinal[ordinal].ExpectsPod { // the pod was scaled away, so the restart has not verified any signature
+	// If the StatefulSet was scaled down, the restart has ended without verifying any signature.
+	if err == nil && !runner.LastCensus.NodeStates.ByOrdinal[ordinal].ExpectsPod {
 		err = fault.New(fault.Refused, "the key of %s has changed, but the validator has no pod", s.Layout.DisplayName(ordinal)).
 			WithAdvice("run: %s", remedy.Scale(len(s.DesiredValidators)))
 	}
@@ -53,7 +55,7 @@ func (rot *rotation) restartPod(ctx context.Context, ordinal int) error {
 		return err
 	}
 	// Observe the chain, so that the pod's grace period can be shortened if the validator is close to being jailed. A
-	// failure must not delay the restart.
+	// failed observation must not delay the restart.
 	if _, err := rot.TakeCensus(ctx, ordinal); err != nil {
 		rot.session.Log.Warn("the pod keeps its grace period", "validator", rot.session.LogID(ordinal), "error", err)
 	}

@@ -16,8 +16,8 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
-// rotation executes the key rotations of one run. Each is recorded in the ValidatorNetwork's status as a transition
-// of the kind Rotate, so that a later run can finish it.
+// rotation executes the key rotations of one run. Each rotation is recorded in the ValidatorNetwork's status as a
+// transition of the kind Rotate, so that a later run can finish it.
 type rotation struct {
 	*restart.Runner
 	session *step.Session

@@ -14,7 +14,7 @@ import (
 )
 
 // Plan checks that one validator can be unjailed, and prints the plan. It also records the plan in the status, unless
-// this is a dry run, in which s.Held is nil because the run holds no lock.
+// this is a dry run, in which s.LockHold is nil because the run holds no lock.
 func Plan(ctx context.Context, s *step.Session) (step.Result, error) {
 	if len(s.Common.Names) != 1 {
 		return step.Result{}, fault.New(fault.Config, "unjail takes exactly one validator, not %d", len(s.Common.Names)).
@@ -30,8 +30,8 @@ func Plan(ctx context.Context, s *step.Session) (step.Result, error) {
 		return step.Result{}, err
 	}
 	if validator := observed.Get(ordinal); validator.StakingRecord.Status == chain.Jailed {
-		// The node of a ready pod may be just a few blocks behind. A real run accepts that, because the unjail step
-		// waits for it.
+		// The chain node must be synced. A real run skips this check if the pod is ready: the node is then probably
+		// just a few blocks behind, and the unjail step waits until it has caught up.
 		if s.LockHold == nil || !workload.IsReady(validator.Pod) {
 			err = plan.RequireSynced(observed, validator)
 		}

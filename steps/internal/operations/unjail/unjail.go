@@ -70,10 +70,11 @@ func Validator(ctx context.Context, s *step.Session, ordinal int, limits Limits)
 // wait for. observed is a snapshot of the pods and the chain.
 func pickIfJailed(observed *census.Census, ordinal int) staking.BatchChoice {
 	validator := observed.Get(ordinal)
-	// A node that fell behind before the jailing still reports its validator as bonded.
+	// A node that fell behind before the jailing still reports its validator as bonded. Such a validator is selected
+	// too, so that the run waits until the node has synced.
 	synced, _ := observed.IsSynced(validator)
-	mayBeJailed := validator.StakingRecord.Status == chain.Bonded && validator.SetEntry == nil && !synced
-	if validator.StakingRecord.Status != chain.Jailed && !mayBeJailed {
+	possiblyJailed := validator.StakingRecord.Status == chain.Bonded && validator.SetEntry == nil && !synced
+	if validator.StakingRecord.Status != chain.Jailed && !possiblyJailed {
 		return staking.BatchChoice{}
 	}
 	next := staking.BatchChoice{
@@ -88,7 +89,7 @@ func pickIfJailed(observed *census.Census, ordinal int) staking.BatchChoice {
 	return next
 }
 
-// maxBlocksUntilEffect is the most blocks that a node needs to show the effect of an included transaction.
+// maxBlocksUntilEffect is the maximum number of blocks until a chain node shows the effect of an included transaction.
 const maxBlocksUntilEffect = 4
 
 // verifySigning waits until the validator has signed enough consecutive blocks above a height, and about as large a
@@ -96,12 +97,13 @@ const maxBlocksUntilEffect = 4
 func verifySigning(
 	ctx context.Context, s *step.Session, ordinal int, aboveHeight int64, timeout step.WaitLimit,
 ) (evidence string, err error) {
-	requiredStreak, title := census.RequiredSignedBlocks(s.Network), s.Layout.DisplayName(ordinal)
+	requiredStreak, displayName := census.RequiredSignedBlocks(s.Network), s.Layout.DisplayName(ordinal)
 	var initialHeight int64
 	sample := &census.Trial{CountAboveHeight: aboveHeight} // collects the share of blocks that the validator signs
-	description := "signatures of " + title
-	err = s.WaitOnBlocks(ctx, description, timeout, 2*time.Second, func(ctx context.Context, liveness *step.BlockMonitor) (step.PollResult, error) {
-		observed, err := s.TakeCensus(ctx, census.Options{DesiredValidators: s.DesiredValidators, ChangingNodes: []int{ordinal}, UseNextBlockSet: liveness.IsIdle()})
+	description := "signatures of " + displayName
+	err = s.WaitOnBlocks(ctx, description, timeout, 2*time.Second, func(ctx context.Context, monitor *step.BlockMonitor) (step.PollResult, error) {
+		observed, err := s.TakeCensus(ctx,
+			census.Options{DesiredValidators: s.DesiredValidators, ChangingNodes: []int{ordinal}, UseNextBlockSet: monitor.IsIdle()})
 		if err != nil {
 			return step.PollResult{}, err
 		}
@@ -111,24 +113,24 @@ func verifySigning(
 		validator := observed.Get(ordinal)
 		sample.Address = validator.Identity.Address
 		s.ObserveTrials(ctx, observed, []*census.Trial{sample})
-		signed, remaining := observed.SigningStreakAbove(validator.Identity.Address, aboveHeight), sample.UnmetRequirement(requiredStreak)
+		signed, unmetRequirement := observed.SigningStreakAbove(validator.Identity.Address, aboveHeight), sample.UnmetRequirement(requiredStreak)
 		if signed < requiredStreak {
-			remaining = fmt.Sprintf("to sign %s (%d so far)", observed.DescribeStreak(requiredStreak), signed)
+			unmetRequirement = fmt.Sprintf("to sign %s (%d so far)", observed.DescribeStreak(requiredStreak), signed)
 		}
 		switch synced, _ := observed.IsSynced(validator); {
 		case validator.StakingRecord.Status != chain.Bonded && observed.Height >= initialHeight+maxBlocksUntilEffect:
 			return step.Failed(notInSetError(observed, validator)), nil
 		case validator.StakingRecord.Status != chain.Bonded || validator.SetEntry == nil:
-			return step.Waitingf("%s to join the consensus set (%s)", title, validator.StakingRecord.Status), nil
+			return step.Waitingf("%s to join the consensus set (%s)", displayName, validator.StakingRecord.Status), nil
 		case sample.DescribeShortfall() != "":
 			return step.Failed(observed.TooFewBlocksError(s.Network, *validator, sample)), nil
-		case remaining != "" && observed.UsesNextBlockSet && synced: // the chain is idle, so there is no block yet that the validator could sign
+		case unmetRequirement != "" && observed.UsesNextBlockSet && synced: // the chain is idle, so there is no block yet that the validator could sign
 			evidence = "is in the set of the next block; the chain produces blocks only for transactions"
 			return step.Done(), nil
 		}
 		evidence = fmt.Sprintf("signed %s up to height %d", observed.DescribeStreak(requiredStreak), observed.Height-1)
-		stillSampling := sample.NeedsMoreBlocks() && !liveness.IsHaltSuspected() && !liveness.IsIdle()
-		return step.DoneIf(remaining == "", title+" "+remaining).WithProgress(stillSampling), nil
+		stillSampling := sample.NeedsMoreBlocks() && !monitor.IsHaltSuspected() && !monitor.IsIdle()
+		return step.DoneIf(unmetRequirement == "", displayName+" "+unmetRequirement).WithProgress(stillSampling), nil
 	})
 	if step.IsWaitTimeout(err, description) {
 		err = s.AddRemoteSignerAdvice(err, []int{ordinal}) // advise the user to check the remote signer, if there is one

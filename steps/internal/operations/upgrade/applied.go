@@ -46,14 +46,14 @@ func confirmApplied(ctx context.Context, session *step.Session, snapshot *census
 	return fault.New(fault.TimedOut, "the chain has passed height %d, but %w upgrade %q", record.Height, errNotApplied, record.Name)
 }
 
-// blockPredatesNodes reports whether the block at a height was made before any synced node's process started. If so,
-// the current processes cannot have produced that block as part of a different chain history.
+// blockPredatesNodes reports whether the block at a height was made before the first of the synced nodes' current
+// processes started. If so, the current processes cannot have produced that block as part of a different chain history.
 func blockPredatesNodes(ctx context.Context, session *step.Session, snapshot *census.Census, endpoint chain.Endpoint, height int64) (bool, error) {
-	historian, ok := session.Adapter.(chain.BlockHashReporter)
+	hashReporter, ok := session.Adapter.(chain.BlockHashReporter)
 	if !ok {
 		return false, nil
 	}
-	_, blockTime, err := historian.BlockHash(ctx, endpoint, height)
+	_, blockTime, err := hashReporter.BlockHash(ctx, endpoint, height)
 	startedBeforeBlock := func(o int) bool { return workload.StartedAt(snapshot.Get(o).Pod).Before(blockTime) }
 	return err == nil && !slices.ContainsFunc(snapshot.SyncedNodes(), startedBeforeBlock), err
 }

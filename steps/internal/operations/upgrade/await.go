@@ -29,16 +29,16 @@ import (
 
 // This file polls the pods and the chain until a running upgrade has something to do. First the chain nodes halt at the
 // upgrade's height, then their pods are replaced, and finally each node is verified: it signs, or has synced, with the
-// new binary. Until then the ValidatorNetwork's status has a transition (a record of unfinished work) for the node. A
-// follower is a non-validator node, such as a sentry.
+// new binary. Until a node is verified, the ValidatorNetwork's status has a transition (a record of unfinished work)
+// for the node. A follower is a non-validator node, such as a sentry.
 
 // nextAction is what an upgradeRun does next. Nodes are identified by their ordinals.
 type nextAction struct {
 	units                 *workload.NodeStates
-	haltedNodes           roster.Ordinals // nodes whose pods get the new binary
+	haltedNodes           roster.Ordinals // nodes that have halted, and whose pods are replaced to get the new binary
 	prematureNodes        roster.Ordinals // nodes that got the new binary below the height, and get the previous binary again
 	nodesAboveHeight      roster.Ordinals // nodes that are above the height
-	nodesAwaitingHandover roster.Ordinals // nodes that cannot sync until the move of their key to another signer continues
+	nodesAwaitingHandover roster.Ordinals // nodes that cannot sync until a handover (a move of their key to another signer) is resumed
 	clusterReturned       bool            // a Kubernetes cluster that was unreachable responds again
 	heightMoved           bool            // the chain has moved the upgrade's height, which changes the timeout
 
@@ -57,18 +57,18 @@ const haltGracePeriod = 5 * time.Second
 type actionWaiter struct {
 	*upgradeRun
 	next                nextAction
-	lastSignatureCount  nextAction     // the result of the last poll that could count signatures
+	lastSignatureCount  nextAction     // the value of next after the last poll that could count signatures
 	keepPodReasons      map[int]string // why a halted node keeps its pod, by ordinal
-	getsNoBlocks        bool           // the network's nodes get no blocks
+	getsNoBlocks        bool           // the chain seems halted, or none of the network's nodes follows it
 	outcomeConfirmed    bool           // the chain has applied or skipped the upgrade
 	firstHaltSeenAt     time.Time      // when a halted node was first seen
 	lateNodesWaitStart  time.Time      // when the run began to wait only for nodes that are behind or failing
 	lateNodesWaitHeight int64          // the chain's height at lateNodesWaitStart
 
-	unbondedNodes roster.Ordinals  // nodes outside the consensus set, whose slow start is no reason to keep the lock
+	unbondedNodes roster.Ordinals  // nodes outside the consensus set; their slow start does not extend the deadline
 	effects       *gate.PodActions // the changes to make after the current poll
 	haltedSince   time.Time        // when the chain was first seen halted although no node was starting
-	diagnosis     string           // the last diagnosis of that halt
+	diagnosis     string           // the last diagnosis of the halt that began at haltedSince
 
 	keylessPods map[types.UID]bool // the cached results of waitsForNonexistentSigner
 }
@@ -91,13 +91,13 @@ func (run *upgradeRun) awaitNextAction(ctx context.Context) (nextAction, error) 
 		}
 	}
 	err := run.runner.WaitWithActions(ctx, waitingFor, limit, run.runner.Timeouts.ReadyPoll,
-		func(ctx context.Context, pulse *step.BlockMonitor, effects *gate.PodActions) (step.PollResult, error) {
+		func(ctx context.Context, monitor *step.BlockMonitor, effects *gate.PodActions) (step.PollResult, error) {
 			wait.effects = effects
-			return wait.poll(ctx, pulse)
+			return wait.poll(ctx, monitor)
 		})
-	// If the wait times out while some upgraded validators sign, end the upgrade with those validators. The
-	// alternative, to mark all nodes as needing a user, would loop: the next reconciliation would see that they work,
-	// and wait again.
+	// If the wait times out while some upgraded validators sign, end the upgrade with those validators. Failing instead
+	// would cause a loop: all nodes would be marked as needing a user, the next reconciliation would see that they
+	// work, and it would start the same wait again.
 	if step.IsWaitTimeout(err, waitingFor) && ctx.Err() == nil && wait.areUpgradedValidatorsSigning() {
 		wait.lastSignatureCount.done = true
 		return wait.lastSignatureCount, nil
@@ -105,7 +105,7 @@ func (run *upgradeRun) awaitNextAction(ctx context.Context) (nextAction, error) 
 	return wait.next, err
 }
 
-func (w *actionWaiter) poll(ctx context.Context, pulse *step.BlockMonitor) (_ step.PollResult, err error) {
+func (w *actionWaiter) poll(ctx context.Context, monitor *step.BlockMonitor) (_ step.PollResult, err error) {
 	imageChanged, err := w.reloadImage(ctx)
 	if err != nil {
 		return step.PollResult{}, err
@@ -117,12 +117,14 @@ func (w *actionWaiter) poll(ctx context.Context, pulse *step.BlockMonitor) (_ st
 	if observed.Units.HasUnobservedChange() {
 		return step.Waiting("the StatefulSet controller"), nil
 	}
-	// Drop followers that belong to another chain for the rest of the run, because a later query may fail to show that.
+	// A follower that reports another chain is dropped for the rest of the run. Otherwise it would be included again as
+	// soon as it stops responding.
 	w.candidateNodes = slices.DeleteFunc(w.candidateNodes, observed.isOnOtherChain)
 	w.effects.StartDelayedPodsOf, w.targetNodes = observed.Units, observed.includedNodes(w.candidateNodes, w.record.Image)
-	returned, _ := splitDeferredNodes(w.record, observed.Units)
-	w.next, w.unreachableClusterNodes = nextAction{units: observed.Units, clusterReturned: len(returned) > 0}, observed.Units.UnreadableNodes()
-	w.getsNoBlocks = pulse.IsHaltSuspected() || observed.Head == 0 || observed.FromExternalNode
+	reachableAgain, _ := splitDeferredNodes(w.record, observed.Units)
+	w.next, w.unreachableClusterNodes = nextAction{units: observed.Units, clusterReturned: len(reachableAgain) > 0}, observed.Units.UnreadableNodes()
+	w.getsNoBlocks = monitor.IsHaltSuspected() || observed.Head == 0 || observed.FromExternalNode
+	// Remember which nodes already work above the height, so that their pods are not replaced again.
 	w.syncedNodes = slices.DeleteFunc(slices.Clone(w.targetNodes), func(o int) bool {
 		isSynced := observed.Nodes[o].Height > w.record.Height && workload.IsReady(observed.Units.ByOrdinal[o].Pod) && !w.getsNoBlocks
 		return !isSynced || control.Disabled("upgrade-keeps-running-pods")
@@ -133,8 +135,8 @@ func (w *actionWaiter) poll(ctx context.Context, pulse *step.BlockMonitor) (_ st
 	return w.pollAfterStart(ctx, observed, imageChanged)
 }
 
-// pollAfterStart finds more pods to replace, and otherwise checks the signatures. imageChanged is true if the user has
-// changed the upgrade's image.
+// pollAfterStart polls an upgrade that is already recorded in status.upgrades. It finds more pods to replace, and
+// otherwise checks the signatures. imageChanged is true if the user has changed the upgrade's image.
 func (w *actionWaiter) pollAfterStart(ctx context.Context, observed *Observation, imageChanged bool) (_ step.PollResult, err error) {
 	if err := w.runner.Baselines.CheckDataSurvived(ctx, observed.Units, observed.Nodes, nodesBeingUpgraded(w.session.Network)); err != nil {
 		return w.failIfPermanent(err)
@@ -168,7 +170,8 @@ func (w *actionWaiter) hasReachedLaterUpgrade(observed *Observation) bool {
 	return observed.Planned.Height > w.record.Height+census.CommitWindow && (observed.Head == 0 || observed.Head >= observed.Planned.Height)
 }
 
-// pollBeforeStart waits until nodes have halted, or the chain has applied the upgrade.
+// pollBeforeStart polls an upgrade that is not recorded in status.upgrades yet. The wait ends when nodes have halted,
+// or the chain has applied the upgrade.
 func (w *actionWaiter) pollBeforeStart(ctx context.Context, observed *Observation) (_ step.PollResult, err error) {
 	w.runner.Baselines.RecordReferenceBlock(ctx, observed.HeadEndpoint, observed.Head)
 	applied, err := w.syncWithChainPlan(ctx, observed)
@@ -189,6 +192,7 @@ func (w *actionWaiter) pollBeforeStart(ctx context.Context, observed *Observatio
 		w.warnOfObstacles(ctx, observed)
 		return w.outcomeWithoutHaltedNodes(ctx, observed, laggingNodes), w.pullImage(ctx, observed)
 	}
+	// Some nodes have halted. Wait briefly for the other validators, and for followers that are one block below the height.
 	laggingNodes = slices.DeleteFunc(laggingNodes, func(o int) bool { return roster.IsFollower(o) && observed.Nodes[o].Height != w.record.Height-1 })
 	w.firstHaltSeenAt = cmp.Or(w.firstHaltSeenAt, time.Now())
 	if len(laggingNodes) > 0 && time.Since(w.firstHaltSeenAt) <= haltGracePeriod {
@@ -221,6 +225,7 @@ func joinNotes(notes ...string) string {
 }
 
 // reloadImage reads the upgrade's image from spec.upgrades again, because a user may correct the image during the run.
+// changed is true only if the upgrade has already started with another image.
 func (w *actionWaiter) reloadImage(ctx context.Context) (changed bool, err error) {
 	vnet, err := w.session.Store.Get(ctx)
 	if err != nil {
@@ -253,7 +258,7 @@ func (w *actionWaiter) syncWithChainPlan(ctx context.Context, observed *Observat
 	lagging := observed.Head < w.highestBlock && observed.Head > 0
 	noResponse := observed.Head == 0 && observed.Planned.Height == 0
 	if lagging || noResponse || control.Disabled("upgrade-evidence") {
-		return false, nil // no node has newer information
+		return false, nil // a missing or lagging node is no evidence that the plan has changed
 	}
 	w.highestBlock = max(w.highestBlock, observed.Head)
 	isSamePlan := matchesName(observed.Planned, upgrade) && (upgrade.Name != "" || observed.Planned.Height == upgrade.Height)
@@ -298,25 +303,25 @@ func HandleCancellation(ctx context.Context, session *step.Session, name string,
 // halted for it or must keep their pod.
 func (w *actionWaiter) classifyNodes(ctx context.Context, observed *Observation) (laggingNodes roster.Ordinals) {
 	for _, ordinal := range w.targetNodes {
-		unit := observed.Units.ByOrdinal[ordinal]
-		podGone := unit.Pod == nil || unit.Pod.DeletionTimestamp != nil
+		state := observed.Units.ByOrdinal[ordinal]
+		podGone := state.Pod == nil || state.Pod.DeletionTimestamp != nil
 		if observed.Nodes[ordinal].Height > w.record.Height {
 			w.next.nodesAboveHeight = append(w.next.nodesAboveHeight, ordinal)
 		}
 		switch {
-		case !unit.ExpectsPod:
-		case unit.ClusterErr != nil,
+		case !state.ExpectsPod:
+		case state.ClusterErr != nil,
 			podGone && !w.started,
 			!podGone && w.hasYetToHalt(ctx, observed, ordinal) && !w.needsPreviousBinary(ctx, observed, ordinal):
 			laggingNodes = append(laggingNodes, ordinal)
-		case podGone:
+		case podGone: // the pod is already being recreated
 		case w.shouldReplaceAgain(ctx, observed, ordinal):
 			w.next.haltedNodes = append(w.next.haltedNodes, ordinal)
-		case (w.needsNewBinary(ordinal, unit) || w.needsPreviousBinary(ctx, observed, ordinal)) && w.mustKeepPod(ctx, observed, ordinal):
+		case (w.needsNewBinary(ordinal, state) || w.needsPreviousBinary(ctx, observed, ordinal)) && w.mustKeepPod(ctx, observed, ordinal):
 			laggingNodes = append(laggingNodes, ordinal)
 		case w.needsPreviousBinary(ctx, observed, ordinal):
 			w.next.prematureNodes = append(w.next.prematureNodes, ordinal)
-		case w.needsNewBinary(ordinal, unit):
+		case w.needsNewBinary(ordinal, state):
 			w.next.haltedNodes = append(w.next.haltedNodes, ordinal)
 		}
 	}
@@ -340,25 +345,26 @@ func (w *actionWaiter) mustKeepPod(ctx context.Context, observed *Observation, o
 	return w.keepPodReasons[ordinal] != ""
 }
 
-// needsPreviousBinary reports whether a pod got the new binary below the height, and may get the previous binary again.
+// needsPreviousBinary reports whether a node has failed because it got the new binary below the height, and its pod can
+// safely get the previous binary again.
 func (w *actionWaiter) needsPreviousBinary(ctx context.Context, observed *Observation, ordinal int) bool {
 	return !w.hasUpgradeTransition(ordinal) && observed.mayDowngrade(w.record, ordinal, w.getsNoBlocks) &&
 		observed.hasBinaryTooEarly(ctx, ordinal, w.upgrade())
 }
 
-// hasYetToHalt reports whether a validator needs the new binary, and has not halted for it.
+// hasYetToHalt reports whether a node needs the new binary, and has not halted for it.
 func (w *actionWaiter) hasYetToHalt(ctx context.Context, observed *Observation, ordinal int) bool {
-	unit := observed.Units.ByOrdinal[ordinal]
-	return w.needsNewBinary(ordinal, unit) && !w.awaitsVerification(ordinal, unit) && !observed.hasHaltedFor(ctx, ordinal, w.upgrade())
+	state := observed.Units.ByOrdinal[ordinal]
+	return w.needsNewBinary(ordinal, state) && !w.awaitsVerification(ordinal, state) && !observed.hasHaltedFor(ctx, ordinal, w.upgrade())
 }
 
 // shouldReplaceAgain reports whether an upgraded pod that cannot sign is replaced once more. That happens only when a
-// user has repeated the command, and so may have fixed the cause. Without a new pod, the kubelet would back off for
-// minutes, and the node would never reload its key.
+// user has repeated the command or corrected the image, and so may have fixed the cause. Without a new pod, the kubelet
+// would back off for minutes, and the node would never reload its key.
 func (w *actionWaiter) shouldReplaceAgain(ctx context.Context, observed *Observation, ordinal int) bool {
-	unit := observed.Units.ByOrdinal[ordinal]
-	upgraded := w.retryRequested && w.hasUpgradeTransition(ordinal) && w.hasTargetTemplate(unit)
-	fails := upgraded && (workload.IsCrashLooping(unit.Pod) || w.lacksRestoredKey(ctx, observed, ordinal))
+	state := observed.Units.ByOrdinal[ordinal]
+	upgraded := w.retryRequested && w.hasUpgradeTransition(ordinal) && w.hasTargetTemplate(state)
+	fails := upgraded && (workload.IsCrashLooping(state.Pod) || w.lacksRestoredKey(ctx, observed, ordinal))
 	return fails && !observed.hasBinaryTooEarly(ctx, ordinal, w.upgrade())
 }
 
@@ -388,8 +394,8 @@ func (w *actionWaiter) describeLaggingNodes(observed *Observation, laggingNodes 
 			phrase += " (its node does not respond)"
 		}
 		phrase = cmp.Or(w.keepPodReasons[o], phrase)
-		if unit := observed.Units.ByOrdinal[o]; unit.ClusterErr != nil {
-			phrase = "to be upgraded, but " + unit.NoPodReason
+		if state := observed.Units.ByOrdinal[o]; state.ClusterErr != nil {
+			phrase = "to be upgraded, but " + state.NoPodReason
 		}
 		phrases = append(phrases, observed.Units.Layout.DisplayName(o)+" "+phrase)
 	}
@@ -402,7 +408,7 @@ func (w *actionWaiter) outcomeWithoutHaltedNodes(ctx context.Context, observed *
 		return step.Waiting(fault.JoinClauses(w.describeLaggingNodes(observed, laggingNodes)))
 	}
 	for _, o := range roster.WithoutFollowers(w.targetNodes) {
-		if unit := observed.Units.ByOrdinal[o]; unit.Pod != nil && !unit.MayRunCosmovisor() && observed.hasHaltedFor(ctx, o, w.upgrade()) {
+		if state := observed.Units.ByOrdinal[o]; state.Pod != nil && !state.MayRunCosmovisor() && observed.hasHaltedFor(ctx, o, w.upgrade()) {
 			return step.Failed(fault.New(fault.Config, "the chain has halted for upgrade %q, but %w", w.record.Name,
 				outdatedTemplateError(observed.Units, o)).
 				WithAdvice("run: %s", remedy.UpgradeTo("IMAGE")))
@@ -413,13 +419,13 @@ func (w *actionWaiter) outcomeWithoutHaltedNodes(ctx context.Context, observed *
 
 // hasRevertedTemplate reports whether another client has reverted a pod template, so that a recreated pod would get the
 // previous binary. It is true only if this run can correct the template.
-func (w *actionWaiter) hasRevertedTemplate(units *workload.NodeStates) bool {
+func (w *actionWaiter) hasRevertedTemplate(states *workload.NodeStates) bool {
 	return !control.Disabled("upgrade-reverted") && slices.ContainsFunc(w.targetNodes, func(o int) bool {
-		unit := units.ByOrdinal[o]
+		state := states.ByOrdinal[o]
 		// A GitOps tool that reverts each write usually does so while the deleted pods are terminating.
-		podGone := unit.Pod == nil || unit.Pod.DeletionTimestamp != nil
-		awaitsPod := w.hasUpgradeTransition(o) && unit.ExpectsPod && podGone
-		upgraded := awaitsPod || unit.Pod != nil && !w.needsNewBinary(o, unit)
-		return upgraded && canFixTemplate(w.session.Network, w.record, unit) && rollout.UpgradeThatOutdatesNextPod(w.session.Network, unit) != nil
+		podGone := state.Pod == nil || state.Pod.DeletionTimestamp != nil
+		awaitsPod := w.hasUpgradeTransition(o) && state.ExpectsPod && podGone
+		upgraded := awaitsPod || state.Pod != nil && !w.needsNewBinary(o, state)
+		return upgraded && canFixTemplate(w.session.Network, w.record, state) && rollout.UpgradeThatOutdatesNextPod(w.session.Network, state) != nil
 	})
 }

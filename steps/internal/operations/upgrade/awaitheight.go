@@ -20,11 +20,12 @@ import (
 // Session.Common.Resume is true in a run that the periodic reconciliation has started, rather than a user.
 
 const (
-	// responseTimeout is how long the nodes that an earlier run has restarted may be unavailable.
+	// responseTimeout is how long to wait for a first response from the chain nodes, which an earlier run may just have
+	// restarted.
 	responseTimeout = 2 * time.Minute
 	// heightPollInterval is shorter than ImminentWithin, so that the run takes the lock before the height.
 	heightPollInterval = 2 * time.Minute
-	// maxHeightWait exceeds the time from any proposal to its upgrade.
+	// maxHeightWait is effectively unlimited: it is longer than the time between any proposal and its upgrade.
 	maxHeightWait = 365 * 24 * time.Hour
 )
 
@@ -50,7 +51,8 @@ func AwaitHeight(ctx context.Context, session *step.Session, target Target) (ste
 		if err := session.ReadNetwork(ctx); err != nil {
 			return step.PollResult{}, err
 		}
-		// Add the entry again if a tool has replaced the object and removed it. Keep an entry that a user has edited.
+		// Add the entry at the first poll. Later, add it only if it is missing, as after a tool has replaced the
+		// ValidatorNetwork, so that a user's edits of the entry are kept.
 		if entry.Name != "" && (!entryAdded || network.UpgradeEntry(session.Network, entry.Name) == nil) {
 			if session.Network, err = session.Store.SetUpgradeEntry(ctx, entry); err != nil {
 				return step.PollResult{}, err
@@ -128,15 +130,18 @@ func checkPlanFeasible(ctx context.Context, session *step.Session, upgradePlan *
 }
 
 // recheckFeasible repeats CheckFeasible while the run waits. A user can still fix most problems, so they only set the
-// condition UpgradeUnprepared. A rejected halt height ends the run.
+// condition UpgradeUnprepared. A rejected halt height ends the run. If a node still lacks the halt height, it returns
+// ErrHaltHeightUnset.
 func recheckFeasible(ctx context.Context, session *step.Session, upgrading plan.Upgrade, next Upcoming) error {
 	upgrading.Upgrade = next.Upgrade
 	haltHeightMissing, checkErr := CheckFeasible(ctx, session, &upgrading)
 	reason, message, err := UnpreparedReason(upgrading.Name, upgrading.Height, checkErr)
-	// Only the reconciliation clears these two reasons.
+	// This step must not clear a reminder about Cosmovisor or a failed image test. Only the reconciliation checks
+	// those.
 	mayClearCondition := !hasCosmovisorReminder(session.Network) && imageFailureMessage(session.Network).IsEmpty()
 	if err == nil && (reason != "" || mayClearCondition) {
-		// This step does not query the proposals.
+		// This step does not query the proposals, so treat them as unknown. That keeps an existing warning about a
+		// proposal.
 		reason, message = openProposals{queryFailed: true}.unpreparedReason(session, reason, message)
 		err = RecordUnprepared(ctx, session, reason, message)
 	}
@@ -162,9 +167,9 @@ func pullImageEarly(ctx context.Context, session *step.Session, upgradePlan *pla
 	if session.Common.Resume || upgrading.SwitchesInPlace || timeLeft <= ImminentWithin {
 		return nil
 	}
-	units, err := session.Workload.List(ctx)
+	states, err := session.Workload.List(ctx)
 	if err != nil {
 		return err
 	}
-	return imagepull.PullForHaltedRestart(ctx, session, units, upgradePlan.RollingRestart.Ordinals, upgrading.RequestedImage, ImminentWithin/2)
+	return imagepull.PullForHaltedRestart(ctx, session, states, upgradePlan.RollingRestart.Ordinals, upgrading.RequestedImage, ImminentWithin/2)
 }

@@ -37,7 +37,7 @@ type Phase int
 const (
 	phaseBeforeHalt Phase = iota // the chain has not halted yet
 	PhaseAtHalt                  // the chain has halted, and no pod was replaced yet
-	phaseAfterStart              // the upgrade is recorded in status.upgrades
+	phaseAfterStart              // the upgrade is recorded in status.upgrades, and pods may have been replaced
 )
 
 // BaseRevisions finds the pending pod templates that an upgrade or a recovery must not deploy. It maps the StatefulSet
@@ -45,20 +45,20 @@ const (
 //
 // If the error is a fault.Config, the map is still valid, but lacks the templates that could not be read.
 func BaseRevisions(
-	ctx context.Context, session *step.Session, units *workload.NodeStates, ordinals roster.Ordinals, image string, phase Phase,
+	ctx context.Context, session *step.Session, states *workload.NodeStates, ordinals roster.Ordinals, image string, phase Phase,
 ) (_ map[string]string, unreadableErr error) {
-	facts, bases, seen := rollout.NewPlanner(session.Network, units), map[string]string{}, map[string]bool{}
-	haltTime := sync.OnceValue(func() time.Time { return estimateHaltTime(ctx, session, units).Truncate(time.Second) })
+	planner, bases, seen := rollout.NewPlanner(session.Network, states), map[string]string{}, map[string]bool{}
+	haltTime := sync.OnceValue(func() time.Time { return estimateHaltTime(ctx, session, states).Truncate(time.Second) })
 	for _, ordinal := range ordinals {
-		template, base := units.ByOrdinal[ordinal].TemplateRevision, facts.BaseForImage(ordinal, image)
+		template, base := states.ByOrdinal[ordinal].TemplateRevision, planner.BaseForImage(ordinal, image)
 		if base == "" || seen[template] {
 			continue
 		}
-		if phase == phaseAfterStart && !facts.IsTemplateUnusable(ordinal) { // an edit after the upgrade has started is the user's fix, and is deployed
+		if phase == phaseAfterStart && !planner.IsTemplateUnusable(ordinal) { // an edit after the upgrade has started is the user's fix, and is deployed
 			continue
 		}
 		seen[template] = true
-		if phase == PhaseAtHalt && bothRevisionsPanic(ctx, session, units, template, base) {
+		if phase == PhaseAtHalt && bothRevisionsPanic(ctx, session, states, template, base) {
 			continue
 		}
 		templateCreated, templateErr := workload.RevisionCreated(ctx, session.ClientsOf(ordinal), template)
@@ -67,7 +67,7 @@ func BaseRevisions(
 		if apierrors.IsNotFound(baseErr) && phase != phaseBeforeHalt { // Kubernetes has pruned the revision
 			baseUnusable, err = true, templateErr
 		} else if err == nil && phase != phaseBeforeHalt {
-			baseUnusable, err = refersToMissingObject(ctx, session, units, ordinal, base)
+			baseUnusable, err = refersToMissingObject(ctx, session, states, ordinal, base)
 		}
 		switch {
 		case fault.HasCode(err, fault.Config):
@@ -76,52 +76,54 @@ func BaseRevisions(
 			return nil, err
 		case baseUnusable:
 			session.Warn(remedy.New("the pending pod template of %s is deployed, because the proven revision, or an object that it needs, is gone",
-				units.Layout.Workload(ordinal)))
-		// A template that has already failed is always reverted. Any other template is reverted with two exceptions: a
+				states.Layout.Workload(ordinal)))
+		// A template that has already failed is always reverted. Any other template is reverted, with two exceptions: a
 		// fix that was written during the halt, and a return to an earlier revision, such as the removal of a halt
 		// height.
-		case facts.IsTemplateUnusable(ordinal), !templateCreated.Before(baseCreated) && (phase == phaseBeforeHalt || templateCreated.Before(haltTime())):
+		case planner.IsTemplateUnusable(ordinal), !templateCreated.Before(baseCreated) && (phase == phaseBeforeHalt || templateCreated.Before(haltTime())):
 			bases[template] = base
 		}
 	}
 	return bases, unreadableErr
 }
 
-// bothRevisionsPanic reports whether a node with a revision that cannot be rolled back has exited with a panic, and a
-// node with the previous revision has logged the same panic. The newer revision is then not the cause. The second
-// node's log is read because its pod stays ready until it restarts.
-func bothRevisionsPanic(ctx context.Context, session *step.Session, units *workload.NodeStates, revision, previous string) bool {
+// bothRevisionsPanic reports whether revision cannot be rolled back, and fails in the same way as the revision
+// previous: a node with revision has exited with a panic, and a node with previous has logged the same panic. The newer
+// revision is then not the cause of the halt. For the second node the log is searched, because a node whose consensus
+// has failed keeps running.
+func bothRevisionsPanic(ctx context.Context, session *step.Session, states *workload.NodeStates, revision, previous string) bool {
 	var panicValue string
-	for _, ordinal := range units.ExpectedNodes() {
-		if exit := workload.LastExit(units.ByOrdinal[ordinal].Pod); exit != nil && units.ByOrdinal[ordinal].PodRevision == revision {
+	for _, ordinal := range states.ExpectedNodes() {
+		if exit := workload.LastExit(states.ByOrdinal[ordinal].Pod); exit != nil && states.ByOrdinal[ordinal].PodRevision == revision {
 			panicValue = cmp.Or(panicValue, nodelog.PanicValue(exit.Message))
 		}
 	}
-	return panicValue != "" && network.IsRevisionIrreversible(session.Network, revision) && slices.ContainsFunc(units.ExpectedNodes(), func(ordinal int) bool {
-		if units.ByOrdinal[ordinal].PodRevision != previous {
+	return panicValue != "" && network.IsRevisionIrreversible(session.Network, revision) && slices.ContainsFunc(states.ExpectedNodes(), func(ordinal int) bool {
+		if states.ByOrdinal[ordinal].PodRevision != previous {
 			return false
 		}
-		log, err := workload.LogTail(ctx, session.Clients, units.ByOrdinal[ordinal].Pod)
+		log, err := workload.LogTail(ctx, session.Clients, states.ByOrdinal[ordinal].Pod)
 		return err == nil && nodelog.ConsensusFailed(log) && strings.Contains(log, panicValue)
 	})
 }
 
 // RevertedTemplateWarnings returns a warning for each pending template in bases, which is the result of BaseRevisions.
-func RevertedTemplateWarnings(units *workload.NodeStates, bases map[string]string, image string) (warnings []remedy.Advice) {
+func RevertedTemplateWarnings(states *workload.NodeStates, bases map[string]string, image string) (warnings []remedy.Advice) {
 	unreported := maps.Clone(bases)
-	for _, o := range units.ExpectedNodes() {
-		if template := units.ByOrdinal[o].TemplateRevision; unreported[template] != "" {
+	for _, o := range states.ExpectedNodes() {
+		if template := states.ByOrdinal[o].TemplateRevision; unreported[template] != "" {
 			delete(unreported, template)
-			warnings = append(warnings, remedy.Text(rollout.RevertedChangeMessage(units, o, image)))
+			warnings = append(warnings, remedy.Text(rollout.RevertedChangeMessage(states, o, image)))
 		}
 	}
 	return warnings
 }
 
-// estimateHaltTime returns the later of two times: that of the last block that a node reports, and that at which a
-// third of the voting power had failed. The second time matters if the nodes that still respond are lagging.
-func estimateHaltTime(ctx context.Context, session *step.Session, units *workload.NodeStates) (haltTime time.Time) {
-	pods, now := units.Pods(), session.Now()
+// estimateHaltTime estimates when the chain halted. It returns the later of two times: when the newest block that a
+// node reports was made, and when a third of the voting power had failed. The second time matters if the nodes that
+// still respond are lagging.
+func estimateHaltTime(ctx context.Context, session *step.Session, states *workload.NodeStates) (haltTime time.Time) {
+	pods, now := states.Pods(), session.Now()
 	if len(pods) == 0 {
 		return now
 	}
@@ -133,8 +135,9 @@ func estimateHaltTime(ctx context.Context, session *step.Session, units *workloa
 		ordinal := slices.MaxFunc(slices.Sorted(maps.Keys(nodes)), func(a, b int) int { return nodes[a].BlockTime.Compare(nodes[b].BlockTime) })
 		haltTime = nodes[ordinal].BlockTime.Add(chain.QueryBlockInterval(ctx, session.Adapter, census.Endpoint(session.Network, ordinal),
 			nodes[ordinal].Height))
-		// Use the pods' readiness only if the failed nodes explain the halt. It is less reliable, because a pod that
-		// was replaced during the halt no longer shows when its node failed.
+		// The second time comes from the pods' Ready conditions. It is less reliable, because a pod that was replaced
+		// during the halt no longer shows when its chain node failed. Use it only if the unresponsive nodes explain the
+		// halt, and the responding nodes do not.
 		if !plan.HaveThirdOfPower(session.Network, unresponsive, nodesWithPod) || lacksQuorumWithout(ctx, session, nodes, ordinal) {
 			return haltTime
 		}
@@ -151,9 +154,9 @@ func estimateHaltTime(ctx context.Context, session *step.Session, units *workloa
 }
 
 // lacksQuorumWithout reports whether the chain has no quorum without the validators of the given nodes. It reads the
-// validator set from the node with the ordinal source.
-func lacksQuorumWithout(ctx context.Context, session *step.Session, nodes map[int]chain.Node, source int) bool {
-	set, err := session.Adapter.Set(ctx, census.Endpoint(session.Network, source), nodes[source].Height)
+// validator set from the node whose ordinal is queriedNode.
+func lacksQuorumWithout(ctx context.Context, session *step.Session, nodes map[int]chain.Node, queriedNode int) bool {
+	set, err := session.Adapter.Set(ctx, census.Endpoint(session.Network, queriedNode), nodes[queriedNode].Height)
 	otherPower := quorum.Power{Total: set.TotalPower(), Live: set.TotalPower()}
 	for _, member := range session.Network.Status.Roster {
 		if node, responds := nodes[int(member.Ordinal)]; responds && !node.CatchingUp && plan.WasInConsensusSet(member) {
@@ -164,7 +167,7 @@ func lacksQuorumWithout(ctx context.Context, session *step.Session, nodes map[in
 	return err == nil && !otherPower.HasQuorum()
 }
 
-// unreadySince returns when a pod became unready; now for a pod that still counts as ready.
+// unreadySince returns when a pod became unready. For a pod that still counts as ready, it returns now.
 func unreadySince(pod *corev1.Pod, now time.Time) time.Time {
 	if condition := workload.ReadyCondition(pod); condition.Status == corev1.ConditionFalse || condition.Status == corev1.ConditionUnknown {
 		return condition.LastTransitionTime.Time

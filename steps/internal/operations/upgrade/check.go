@@ -24,8 +24,9 @@ import (
 // or unfinished. It also maintains the ValidatorNetwork's condition UpgradeUnprepared, which warns that an upgrade
 // would fail.
 
-// reconcileLeadTime is how long before the height reconcile starts an upgrade. It is longer than the five minutes
-// between two reconciliations. It is shorter than ImminentWithin, so that a user's waiting run takes the lock first.
+// reconcileLeadTime is the time before an upgrade's height at which the reconciliation starts the upgrade. It is longer
+// than the five minutes between two reconciliations. It is shorter than ImminentWithin, so that a user's waiting run
+// takes the lock first.
 const reconcileLeadTime = 6 * time.Minute
 
 // Check reports whether an upgrade needs a run, and maintains the condition UpgradeUnprepared. snapshot is the observed
@@ -79,6 +80,7 @@ func Check(ctx context.Context, session *step.Session, snapshot *census.Census) 
 		reason, message = checkMissedHaltHeight(session.Network, snapshot, planned)
 	}
 	reason, message = withImageFailure(ctx, session, snapshot, &result, reason, message)
+	// The reconciliation starts a run only for an upgrade that is due, or that can progress.
 	if control.Disabled("reconcile-upgrades") {
 		result.IsDue, result.CanProgress = false, false
 	}
@@ -105,18 +107,19 @@ func checkDue(
 		}
 		declaredForCosmovisor := reason == v1alpha1.ReasonCosmovisor && network.UpgradeEntry(session.Network, planned.Name) != nil
 		prepared = reason == "" || reason == ReasonCosmovisorUnconfirmed || declaredForCosmovisor
+		// Once the chain has halted, a failed check must not keep the upgrade from starting.
 		haltedDespiteRefusal := reason == ReasonPreflightFailed && timeLeft == 0
 		result.IsDue = timeLeft <= reconcileLeadTime && (prepared || haltedDespiteRefusal)
 	}
 	if snapshot == nil {
 		return reason, message, nil
 	}
-	session.ReadIgnoredHaltHeights(ctx, snapshot) // this also completes snapshot for the caller's later checks
+	session.ReadIgnoredHaltHeights(ctx, snapshot) // this stores its result in snapshot, which the caller's later checks need too
 	// Check the next halt height even if the chain plans another upgrade first, because the rolling restart that sets
 	// the halt height may have to start now.
 	switch plan.NextHaltHeight(session.Network, snapshot.Height) {
-	case 0:
-	case planned.Height:
+	case 0: // there is no halt height
+	case planned.Height: // the halt height is the planned upgrade, which was checked above
 		if !prepared {
 			result.HaltRefusal = message
 		}
@@ -152,31 +155,31 @@ func checkMissedHaltHeight(vnet *v1alpha1.ValidatorNetwork, snapshot *census.Cen
 func checkPlanned(
 	ctx context.Context, session *step.Session, planned chain.Upgrade, timeLeft time.Duration,
 ) (reason string, message remedy.Advice, err error) {
-	units, err := session.Workload.List(ctx)
+	states, err := session.Workload.List(ctx)
 	if err != nil {
 		return "", remedy.None, err
 	}
-	reason, message = checkCosmovisorWithoutEntry(session, units, planned)
+	reason, message = checkCosmovisorWithoutEntry(session, states, planned)
 	if reason != "" {
 		return reason, message, nil
 	}
 	description := Describe(planned.Name, planned.Height)
 	if i := slices.IndexFunc(session.DesiredNodes(), session.Layout.LacksPodTemplate); i >= 0 {
 		return ReasonNothingToDeploy, remedy.Text("the chain plans " + description + ", but Rollcall cannot upgrade " +
-			session.Layout.DisplayName(session.DesiredNodes()[i]) + possibleCosmovisorNote(session, units) +
+			session.Layout.DisplayName(session.DesiredNodes()[i]) + possibleCosmovisorNote(session, states) +
 			"; deploy the upgrade with the tool that manages the pods"), nil
 	}
 	entry := network.UpgradeEntry(session.Network, planned.Name)
 	if entry == nil {
 		return ReasonNoUpgradeEntry, remedy.New("the chain plans %s, but spec.upgrades has no entry for it%s; run: %s",
-			description, possibleCosmovisorNote(session, units), remedy.UpgradeTo("IMAGE")), nil
+			description, possibleCosmovisorNote(session, states), remedy.UpgradeTo("IMAGE")), nil
 	}
 	upgrading := &plan.Upgrade{Upgrade: planned, RequestedImage: entry.Image}
-	scope := (&Observation{session: session, Units: units}).includedNodes(NodesToUpgrade(ctx, session, units), entry.Image)
+	scope := (&Observation{session: session, Units: states}).includedNodes(NodesToUpgrade(ctx, session, states), entry.Image)
 	const alreadyStarted = false
-	if upgradePlan, err := plan.MakeUpgrade(&census.Census{NodeStates: units}, scope, planned, alreadyStarted, entry.Image); err == nil {
+	if upgradePlan, err := plan.MakeUpgrade(&census.Census{NodeStates: states}, scope, planned, alreadyStarted, entry.Image); err == nil {
 		upgrading = upgradePlan.RollingRestart.Upgrade
-	} else if !units.HasUnobservedChange() {
+	} else if !states.HasUnobservedChange() {
 		return ReasonNothingToDeploy, remedy.New("%s: %s", description, step.ErrorAdvice(err)), nil
 	}
 	var checkErr error
@@ -186,7 +189,7 @@ func checkPlanned(
 		checkErr = checkFeasibleAtHeight(ctx, session, upgrading)
 	}
 	if checkErr == nil {
-		reason, message = cosmovisorReminder(session, units, upgrading)
+		reason, message = cosmovisorReminder(session, states, upgrading)
 		return reason, message, nil
 	}
 	return UnpreparedReason(planned.Name, planned.Height, checkErr)

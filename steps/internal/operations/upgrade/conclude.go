@@ -24,8 +24,8 @@ import (
 // new binary. A transition that cannot continue without a user is marked as stalled. Reconcile is the periodic repair
 // run.
 
-// finish marks the upgrade as applied, and removes the transitions of the verified nodes. It fails if a required
-// validator is unverified.
+// finish marks the upgrade as applied, and removes the transitions of the verified nodes. It fails if a required node
+// (see isRequired) is unverified. last is the result of the final poll.
 func (run *upgradeRun) finish(ctx context.Context, last nextAction) (deployResult, error) {
 	run.record.Applied = true
 	err := run.runner.UpdateStatus(ctx, func(vnet *v1alpha1.ValidatorNetwork) {
@@ -61,9 +61,11 @@ func (run *upgradeRun) finish(ctx context.Context, last nextAction) (deployResul
 		notSyncedErr := fault.New(fault.TimedOut, "the node of %s has not synced with the new binary above height %d",
 			run.runner.JoinNames(last.unverifiedNodes), run.record.Height).
 			WithAdvice("%s", plan.PendingUpgradeAdvice(run.session.Network, run.session.Layout, last.unverifiedNodes[0]))
-		// Store the stall here, because the upgrade succeeds without these nodes, and so returns no error.
+		// A stall is normally stored from the error that the run returns. The upgrade succeeds without these nodes, so
+		// their stall must be stored here. StoreStalls returns the error that it was given, unless the status write
+		// fails.
 		if err := run.session.StoreStalls(ctx, step.NeedsUser(run.stallableNodes(last.unverifiedNodes), notSyncedErr)); !errors.Is(err, notSyncedErr) {
-			return result, err // the status write has failed
+			return result, err
 		}
 		return result, nil
 	}
@@ -74,12 +76,13 @@ func (run *upgradeRun) finish(ctx context.Context, last nextAction) (deployResul
 		fault.WithSubject(timeoutErr, fault.Subject{Validators: run.session.Layout.Names(last.unverifiedNodes)}))
 }
 
-// lateNodeAdvice returns the advice for the first required validator that an applied upgrade has left behind.
+// lateNodeAdvice returns the advice for the first required node that is still unverified although the upgrade is
+// applied.
 func (run *upgradeRun) lateNodeAdvice(ctx context.Context, last nextAction) remedy.Advice {
 	ordinal := last.unverifiedNodes[max(0, slices.IndexFunc(last.unverifiedNodes, run.isRequired))]
 	// Prefer a node with a transition, because a stalled transition blocks the repair of every other node.
-	if stalled := run.stallableNodes(last.unverifiedNodes); slices.ContainsFunc(stalled, run.isRequired) {
-		ordinal = stalled[slices.IndexFunc(stalled, run.isRequired)]
+	if stallable := run.stallableNodes(last.unverifiedNodes); slices.ContainsFunc(stallable, run.isRequired) {
+		ordinal = stallable[slices.IndexFunc(stallable, run.isRequired)]
 	}
 	advice := remedy.New("if that node cannot reach the height, run %s; otherwise %s, and once it halts there, reconcile upgrades it, or run: %s",
 		remedy.Resync(run.session.Layout.Name(ordinal)), remedy.FixNode.WithText("fix it"), remedy.Upgrade())
@@ -109,8 +112,8 @@ func (run *upgradeRun) lateNodeAdvice(ctx context.Context, last nextAction) reme
 	return advice
 }
 
-// stallableNodes returns the given nodes that have a transition of this upgrade, and whose Kubernetes cluster is
-// reachable.
+// stallableNodes returns those of the given nodes that can be marked as stalled: they have a transition of this
+// upgrade, and their Kubernetes cluster is reachable.
 func (run *upgradeRun) stallableNodes(ordinals roster.Ordinals) roster.Ordinals {
 	return slices.DeleteFunc(slices.Clone(ordinals), func(o int) bool { return !run.hasUpgradeTransition(o) || run.unreachableClusterNodes.Has(o) })
 }
@@ -172,15 +175,18 @@ func (run *upgradeRun) markAppliedIfPassed(ctx context.Context) error {
 	}
 	started := run.session.Network.Status.Upgrades
 	margin := int64(census.CommitWindow)
-	if !run.started { // this run is for a later upgrade, and no other run would mark the earlier upgrade
+	// If this run's own upgrade has not started, the newest record belongs to an earlier upgrade. No other run would
+	// mark that upgrade, so a smaller margin of blocks is enough.
+	if !run.started {
 		margin = 1
 	}
 	if len(started) == 0 || started[0].Applied || run.highestBlock <= started[0].Height+margin {
 		return nil
 	}
 	previous := *started[0].DeepCopy()
-	// Ignore every error except errNotApplied. If all nodes have failed since the upgrade, no query can succeed, but
-	// the recover command still needs the mark.
+	// Omit the mark only if the chain reports that it has passed the height without the upgrade. A failed query is
+	// ignored: if all nodes have failed since the upgrade, no query can succeed, but the recover command still needs
+	// the mark.
 	if errors.Is(confirmApplied(ctx, run.session, run.runner.LastCensus, &previous), errNotApplied) && run.runner.LastCensus.Height > previous.Height {
 		return nil
 	}
@@ -196,7 +202,7 @@ func (run *upgradeRun) isRequired(ordinal int) bool {
 	}
 	member := network.RosterEntryOf(run.session.Network, ordinal)
 	if member != nil && chain.Status(member.State) == chain.Bonded && run.replacementCounts[ordinal] > 0 {
-		return true // even if its removal has begun
+		return true // a bonded validator whose pod this run has replaced is required even if it is being removed
 	}
 	return run.session.DesiredNodes().Has(ordinal) && (member == nil || chain.Status(member.State) != chain.Moved)
 }

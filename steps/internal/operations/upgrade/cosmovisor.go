@@ -14,17 +14,18 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// This file words the ValidatorNetwork's condition UpgradeUnprepared for nodes that run Cosmovisor. Cosmovisor switches
-// the binary without Rollcall, but only if the new binary is installed, which Rollcall cannot check.
+// This file builds the messages of the ValidatorNetwork's condition UpgradeUnprepared for nodes that run Cosmovisor.
+// Cosmovisor switches the binary without Rollcall, but only if the new binary is installed, which Rollcall cannot
+// check.
 
 // checkCosmovisorWithoutEntry returns the condition's reason and message if all nodes run Cosmovisor, and spec.upgrades
 // does not list the planned upgrade. Otherwise the reason is empty.
-func checkCosmovisorWithoutEntry(session *step.Session, units *workload.NodeStates, planned chain.Upgrade) (reason string, message remedy.Advice) {
+func checkCosmovisorWithoutEntry(session *step.Session, states *workload.NodeStates, planned chain.Upgrade) (reason string, message remedy.Advice) {
 	message = remedy.Text("the chain plans " + Describe(planned.Name, planned.Height))
 	switch {
-	case network.UpgradeEntry(session.Network, planned.Name) != nil || !units.AllRunCosmovisor(session.DesiredValidators.Union(plan.RunningFollowers(units))):
+	case network.UpgradeEntry(session.Network, planned.Name) != nil || !states.AllRunCosmovisor(session.DesiredValidators.Union(plan.RunningFollowers(states))):
 		return "", remedy.None
-	case slices.ContainsFunc(session.DesiredNodes(), func(o int) bool { return units.ByOrdinal[o].IsOutdated }):
+	case slices.ContainsFunc(session.DesiredNodes(), func(o int) bool { return states.ByOrdinal[o].IsOutdated }):
 		return ReasonNoUpgradeEntry, remedy.New("%s, and Cosmovisor may lack its binary, because a pod template is pending; run: %s",
 			message, remedy.Roll())
 	case slices.ContainsFunc(session.DesiredNodes(), session.Layout.LacksPodTemplate):
@@ -35,12 +36,12 @@ func checkCosmovisorWithoutEntry(session *step.Session, units *workload.NodeStat
 
 // cosmovisorReminder returns the condition's reason and message for an entry of spec.upgrades that has passed its
 // checks. The user is still reminded, because an entry with an image does not show that Cosmovisor has the new binary.
-func cosmovisorReminder(session *step.Session, units *workload.NodeStates, planned *plan.Upgrade) (reason string, message remedy.Advice) {
-	if planned.SwitchesInPlace && units.MayHideCosmovisor(session.DesiredValidators) {
+func cosmovisorReminder(session *step.Session, states *workload.NodeStates, planned *plan.Upgrade) (reason string, message remedy.Advice) {
+	if planned.SwitchesInPlace && states.MayHideCosmovisor(session.DesiredValidators) {
 		return ReasonCosmovisorUnconfirmed, remedy.Text("the chain plans " + Describe(planned.Name, planned.Height) + "; " +
 			plan.UnconfirmedCosmovisorWarning)
 	}
-	if !slices.ContainsFunc(session.DesiredNodes(), func(o int) bool { return units.ByOrdinal[o].RunsCosmovisor }) {
+	if !slices.ContainsFunc(session.DesiredNodes(), func(o int) bool { return states.ByOrdinal[o].RunsCosmovisor }) {
 		return "", remedy.None
 	}
 	return v1alpha1.ReasonCosmovisor, remedy.Text("the chain plans " + Describe(planned.Name, planned.Height) + "; " +
@@ -49,8 +50,8 @@ func cosmovisorReminder(session *step.Session, units *workload.NodeStates, plann
 
 // possibleCosmovisorNote returns text to append to an alert if a pod's start script may run Cosmovisor. The alert would
 // be unnecessary in that case. It returns "" if no pod suggests Cosmovisor.
-func possibleCosmovisorNote(session *step.Session, units *workload.NodeStates) string {
-	if !units.MayHideCosmovisor(session.DesiredValidators) {
+func possibleCosmovisorNote(session *step.Session, states *workload.NodeStates) string {
+	if !states.MayHideCosmovisor(session.DesiredValidators) {
 		return ""
 	}
 	return " (DAEMON_NAME is set: if Cosmovisor runs the nodes, set spec.workload.cosmovisor to true)"

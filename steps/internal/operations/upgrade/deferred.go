@@ -14,43 +14,44 @@ import (
 // the unreachable clusters are recorded as "deferred" in the status. Once such a cluster responds again, the upgrade
 // records which of its StatefulSet revisions have the previous binary.
 
-// splitDeferredNodes sorts the deferred nodes of an upgrade. reachableAgain are the nodes whose cluster responds again.
-// stillUnreachable are the nodes that should have a pod, and whose cluster does not respond.
-func splitDeferredNodes(record v1alpha1.UpgradeStatus, units *workload.NodeStates) (reachableAgain, stillUnreachable roster.Ordinals) {
+// splitDeferredNodes divides the deferred nodes of an upgrade into two groups. reachableAgain are the nodes whose
+// cluster responds again. stillUnreachable are the nodes that should have a pod, and whose cluster does not respond.
+func splitDeferredNodes(record v1alpha1.UpgradeStatus, states *workload.NodeStates) (reachableAgain, stillUnreachable roster.Ordinals) {
 	for _, name := range record.Deferred {
-		switch o, exists := units.Layout.Ordinal(name); {
+		switch o, exists := states.Layout.Ordinal(name); {
 		case !exists:
-		case units.ByOrdinal[o].ClusterErr == nil:
+		case states.ByOrdinal[o].ClusterErr == nil:
 			reachableAgain = append(reachableAgain, o)
-		case units.ByOrdinal[o].ExpectsPod:
+		case states.ByOrdinal[o].ExpectsPod:
 			stillUnreachable = append(stillUnreachable, o)
 		}
 	}
-	return reachableAgain.Union(nil), stillUnreachable.Union(nil) // And sorts the ordinals
+	return reachableAgain.Union(nil), stillUnreachable.Union(nil) // Union sorts the ordinals
 }
 
-// unreachableNodes returns all nodes whose cluster is unreachable, including those that are not validators of the network.
-func unreachableNodes(units *workload.NodeStates) roster.Ordinals {
-	return slices.DeleteFunc(units.Layout.NamedNodes(), func(o int) bool { return units.ByOrdinal[o].ClusterErr == nil || units.Layout.LacksPodTemplate(o) })
+// unreachableNodes returns the named nodes whose cluster is unreachable, whether or not they are desired validators. It
+// omits the nodes without a pod template, which Rollcall cannot upgrade.
+func unreachableNodes(states *workload.NodeStates) roster.Ordinals {
+	return slices.DeleteFunc(states.Layout.NamedNodes(), func(o int) bool { return states.ByOrdinal[o].ClusterErr == nil || states.Layout.LacksPodTemplate(o) })
 }
 
 // recordNewlySeenNodes records the pre-upgrade revisions of the nodes that the upgrade sees for the first time. These
 // are all reachable nodes at the start, and later the deferred nodes whose cluster responds again.
 func (run *upgradeRun) recordNewlySeenNodes(next nextAction) {
-	units := next.units
+	states := next.units
 	if !run.started {
 		run.recordPreviousRevisions(next, run.targetNodes)
-		run.record.Deferred = append(run.record.Deferred, units.Layout.Names(unreachableNodes(units))...)
+		run.record.Deferred = append(run.record.Deferred, states.Layout.Names(unreachableNodes(states))...)
 		return
 	}
-	reachableAgain, _ := splitDeferredNodes(run.record, units)
+	reachableAgain, _ := splitDeferredNodes(run.record, states)
 	run.recordPreviousRevisions(next, reachableAgain)
 	run.record.Deferred = slices.DeleteFunc(run.record.Deferred, func(name string) bool {
-		return slices.Contains(units.Layout.Names(reachableAgain), name)
+		return slices.Contains(states.Layout.Names(reachableAgain), name)
 	})
 }
 
 // describeDeferred returns the message for nodes whose cluster is unreachable.
-func describeDeferred(units *workload.NodeStates, nodes roster.Ordinals) string {
-	return fmt.Sprintf("%s cannot be upgraded while %s", fault.JoinNames(units.Layout.Names(nodes)), units.ByOrdinal[nodes[0]].NoPodReason)
+func describeDeferred(states *workload.NodeStates, nodes roster.Ordinals) string {
+	return fmt.Sprintf("%s cannot be upgraded while %s", fault.JoinNames(states.Layout.Names(nodes)), states.ByOrdinal[nodes[0]].NoPodReason)
 }

@@ -40,7 +40,7 @@ type deployResult struct {
 	Upgrade           chain.Upgrade
 	SigningValidators int             // validators that sign with the new binary
 	ReplacedPods      int             // the number of replaced pods
-	NodesNotUpgraded  roster.Ordinals // non-validator nodes that still have the previous binary
+	NodesNotUpgraded  roster.Ordinals // nodes that are not yet verified to work with the new binary
 	Skipped           bool            // the chain has continued without applying the plan
 }
 
@@ -50,13 +50,13 @@ func deploy(
 	ctx context.Context, session *step.Session, runner *restart.Runner, handovers Handovers, upgrade chain.Upgrade, lateNodesLimit step.WaitLimit,
 	requestedByUser bool,
 ) (deployResult, error) {
-	units, err := runner.ListNodeStates(ctx)
+	states, err := runner.ListNodeStates(ctx)
 	if err != nil {
 		return deployResult{}, err
 	}
 	run := &upgradeRun{
 		session: session, runner: runner, handovers: handovers, lateNodesLimit: lateNodesLimit, proof: gate.NewVerifier(session, runner.Timeouts),
-		targetNodes: NodesToUpgrade(ctx, session, units).Union(units.UnreadableNodes()),
+		targetNodes: NodesToUpgrade(ctx, session, states).Union(states.UnreadableNodes()),
 		record:      v1alpha1.UpgradeStatus{Name: upgrade.Name, Height: upgrade.Height}, replacementCounts: map[int]int{},
 		lastRefusals:      map[int]replacementRefusal{},
 		reportedTemplates: map[string]bool{}, retryRequested: requestedByUser, deadline: time.Now().Add(runner.StartTimeout()),
@@ -65,8 +65,8 @@ func deploy(
 	if record := network.UpgradeRecord(session.Network, upgrade.Name); record != nil {
 		run.record, run.started, run.onlyLateNodesRemain = *record.DeepCopy(), true, record.Applied && !requestedByUser
 	}
-	// Clear the marks of nodes that needed a user ("stalled") if a user has repeated the command. A node with that mark
-	// would not be restarted if it loses its peers.
+	// An earlier run may have marked nodes as "stalled", which means that they need a user. Clear those marks if a user
+	// has repeated the command, because a stalled node would not be restarted if it loses its peers.
 	stalled := slices.DeleteFunc(run.stallableNodes(run.targetNodes), func(o int) bool { return runner.PendingTransition(o).Stalled == "" })
 	if run.retryRequested && len(stalled) > 0 {
 		if err := runner.EditTransitions(ctx, stalled, func(pendingWork *v1alpha1.Transition) { pendingWork.Stalled = "" }); err != nil {
@@ -101,26 +101,27 @@ type upgradeRun struct {
 	lateNodesLimit    step.WaitLimit     // how long to wait for nodes that are behind, once the others sign
 	proof             *gate.Verifier     // checks the signatures of the restarted nodes
 	starts            *gate.StartTracker // tracks the progress of their startup
-	candidateNodes    roster.Ordinals    // the result of NodesToUpgrade
+	candidateNodes    roster.Ordinals    // the nodes whose workloads the upgrade may change, including unreachable nodes
 	targetNodes       roster.Ordinals    // the candidates that get the upgrade's current image
-	reportedTemplates map[string]bool    // the reverted templates for which an event was recorded
+	reportedTemplates map[string]bool    // the revisions of the undeployed templates whose reversal was reported in an event
 
 	record              v1alpha1.UpgradeStatus
 	started             bool // status.upgrades has the record
-	onlyLateNodesRemain bool // the upgrade is already applied, and only the remaining nodes need the new binary
-	// retryRequested is true in a run that a user has started, until the run first replaces pods. While it is true, a
-	// pod that an earlier run has already replaced is replaced again if its template has changed.
+	onlyLateNodesRemain bool // an automatic run for an applied upgrade, which only upgrades the nodes that halted late
+	// retryRequested is true if a user has started the run, or has corrected the image during it, until the run next
+	// calls applyAction. While it is true, an unverified pod that was already replaced is replaced again if its
+	// template has changed, or if it keeps failing.
 	retryRequested    bool
-	highestBlock      int64 // the highest block seen
-	deadline          time.Time
-	replacementCounts map[int]int // how often each node's pod was replaced, by ordinal
-	lastRefusals      map[int]replacementRefusal
+	highestBlock      int64                      // the highest block seen
+	deadline          time.Time                  // when the wait for the replaced pods times out
+	replacementCounts map[int]int                // how often each node's pod was replaced, by ordinal
+	lastRefusals      map[int]replacementRefusal // by ordinal
 	// syncedNodes are the ready nodes that follow a running chain above the upgrade's height.
 	syncedNodes             roster.Ordinals
 	haltedNodes             roster.Ordinals // nodes that this run has seen halt
 	unreachableClusterNodes roster.Ordinals // nodes whose cluster did not respond to the last poll
 	overtakenNodes          roster.Ordinals // nodes that are below the height although the rest of the chain has passed it
-	resumedHandovers        roster.Ordinals // nodes whose move of their key to another signer this run has continued
+	resumedHandovers        roster.Ordinals // nodes whose handover (a move of the key to another signer) this run has resumed
 	pulledImage             *string         // the image that this run has pulled in advance, if any
 	lastWarning             remedy.Advice   // the last warning of warnOfObstacles
 	obstaclesCheckedAt      time.Time       // when warnOfObstacles last checked
@@ -150,47 +151,51 @@ func (run *upgradeRun) hasUpgradeTransition(ordinal int) bool {
 // awaitsVerification reports whether a node has reached the height, and has not signed or synced with the new binary
 // yet. A node with an unfinished key change or resync has no upgrade transition, because it keeps its existing
 // transition.
-func (run *upgradeRun) awaitsVerification(ordinal int, unit workload.NodeState) bool {
+func (run *upgradeRun) awaitsVerification(ordinal int, state workload.NodeState) bool {
 	survivesUpgrade := transition.TraitsOf(network.TransitionOf(run.session.Network, ordinal)).KeepsRevision()
 	inProgress := run.started && !run.record.Applied
 	return run.hasUpgradeTransition(ordinal) ||
-		survivesUpgrade && inProgress && rollout.UpgradeThatOutdatesPod(run.session.Network, unit) == nil
+		survivesUpgrade && inProgress && rollout.UpgradeThatOutdatesPod(run.session.Network, state) == nil
 }
 
 // isStoppedForResync reports whether an interrupted resync has scaled a validator's StatefulSet to zero.
-func (run *upgradeRun) isStoppedForResync(ordinal int, unit workload.NodeState) bool {
+func (run *upgradeRun) isStoppedForResync(ordinal int, state workload.NodeState) bool {
 	pendingWork := run.runner.PendingTransition(ordinal)
-	return transition.TraitsOf(pendingWork).ReplacesData && pendingWork.Stalled == "" && !unit.ExpectsPod
+	return transition.TraitsOf(pendingWork).ReplacesData && pendingWork.Stalled == "" && !state.ExpectsPod
 }
 
 // hasTargetTemplate reports whether a pod has its workload's current template, and that template has the upgrade's
 // image.
-func (run *upgradeRun) hasTargetTemplate(unit workload.NodeState) bool {
-	return !unit.IsOutdated && (run.record.Image == "" || unit.TemplateImage == run.record.Image)
+func (run *upgradeRun) hasTargetTemplate(state workload.NodeState) bool {
+	return !state.IsOutdated && (run.record.Image == "" || state.TemplateImage == run.record.Image)
 }
 
-// needsNewBinary reports whether a validator's pod lacks the new binary.
-func (run *upgradeRun) needsNewBinary(ordinal int, unit workload.NodeState) bool {
-	image := workload.NodeContainer(unit.Pod).Image
+// needsNewBinary reports whether a node's pod lacks the new binary.
+func (run *upgradeRun) needsNewBinary(ordinal int, state workload.NodeState) bool {
+	image := workload.NodeContainer(state.Pod).Image
 	switch {
-	case unit.Pod == nil:
+	case state.Pod == nil:
 		return false
-	case slices.Contains(run.record.PreviousRevisions, unit.PodRevision), slices.Contains(run.record.PreviousImages, image):
+	case slices.Contains(run.record.PreviousRevisions, state.PodRevision), slices.Contains(run.record.PreviousImages, image):
 		return true
-	case run.hasTargetTemplate(unit):
+	case run.hasTargetTemplate(state):
 		return false
 	case !run.started:
 		return true
 	case run.syncedNodes.Has(ordinal): // the node already works, and replacing all such pods together would halt the chain again
 		return false
 	}
-	reverted := rollout.UpgradeThatOutdates(run.session.Network, unit.TemplateRevision, unit.TemplateImage) != nil && !control.Disabled("upgrade-keeps-running-pods")
+	// The pod has neither a known previous binary nor the target template. While it is unverified, it is replaced if it
+	// has the wrong image, or on a user's retry. A retry leaves it alone if the template has the previous binary again.
+	templateReverted := rollout.UpgradeThatOutdates(run.session.Network, state.TemplateRevision, state.TemplateImage) != nil &&
+		!control.Disabled("upgrade-keeps-running-pods")
 	wrongImage := run.record.Image != "" && image != run.record.Image
-	return run.awaitsVerification(ordinal, unit) && (run.retryRequested && !reverted || wrongImage)
+	return run.awaitsVerification(ordinal, state) && (run.retryRequested && !templateReverted || wrongImage)
 }
 
 // recordPreviousRevisions records the revisions and images that have the previous binary, and so must not run above the
-// height. It skips pods with Cosmovisor, and revisions with which a node has already passed the height.
+// height. It skips a node that runs Cosmovisor, or whose pod has a revision with which some node has already passed the
+// height.
 func (run *upgradeRun) recordPreviousRevisions(next nextAction, nodes roster.Ordinals) {
 	add := func(list *[]string, item string) {
 		if item != "" && !slices.Contains(*list, item) {
@@ -202,36 +207,37 @@ func (run *upgradeRun) recordPreviousRevisions(next nextAction, nodes roster.Ord
 		passedRevisions = append(passedRevisions, next.units.ByOrdinal[ordinal].PodRevision)
 	}
 	for _, ordinal := range nodes {
-		unit := next.units.ByOrdinal[ordinal]
-		if unit.RunsCosmovisor || slices.Contains(passedRevisions, unit.PodRevision) {
+		state := next.units.ByOrdinal[ordinal]
+		if state.RunsCosmovisor || slices.Contains(passedRevisions, state.PodRevision) {
 			continue
 		}
-		target := cmp.Or(run.record.Image, unit.TemplateImage)
-		for _, revision := range []string{unit.PodRevision, unit.CurrentRevision, unit.TemplateRevision, run.runner.RolloutFacts(next.units).ProvenRevision(ordinal)} {
-			if revision != unit.TemplateRevision || unit.TemplateImage != target {
+		target := cmp.Or(run.record.Image, state.TemplateImage)
+		provenRevision := run.runner.RolloutFacts(next.units).ProvenRevision(ordinal)
+		for _, revision := range []string{state.PodRevision, state.CurrentRevision, state.TemplateRevision, provenRevision} {
+			if revision != state.TemplateRevision || state.TemplateImage != target {
 				add(&run.record.PreviousRevisions, revision)
 			}
 		}
-		if unit.TemplateImage != target {
-			add(&run.record.PreviousImages, unit.TemplateImage)
+		if state.TemplateImage != target {
+			add(&run.record.PreviousImages, state.TemplateImage)
 		}
-		if image := workload.NodeContainer(unit.Pod).Image; unit.IsOutdated && image != target {
+		if image := workload.NodeContainer(state.Pod).Image; state.IsOutdated && image != target {
 			add(&run.record.PreviousImages, image)
 		}
 	}
 }
 
-// recordStart records the upgrade and the transitions of the halted validators in one status update.
+// recordStart records the upgrade and the transitions of the halted nodes in one status update.
 func (run *upgradeRun) recordStart(ctx context.Context, next nextAction) error {
-	units, halted := next.units, next.haltedNodes
+	states, halted := next.units, next.haltedNodes
 	run.recordNewlySeenNodes(next)
 	for _, ordinal := range halted {
 		// To skip an upgrade, a user adds --unsafe-skip-upgrades to the template and keeps the previous image. That
 		// image must then no longer count as outdated.
-		unit := units.ByOrdinal[ordinal]
+		state := states.ByOrdinal[ordinal]
 		usesTemplateImage := run.retryRequested && run.record.Image == "" && !run.record.Applied
-		if usesTemplateImage && !slices.Contains(run.record.PreviousRevisions, unit.TemplateRevision) {
-			run.record.PreviousImages = slices.DeleteFunc(run.record.PreviousImages, func(image string) bool { return image == unit.TemplateImage })
+		if usesTemplateImage && !slices.Contains(run.record.PreviousRevisions, state.TemplateRevision) {
+			run.record.PreviousImages = slices.DeleteFunc(run.record.PreviousImages, func(image string) bool { return image == state.TemplateImage })
 		}
 	}
 	run.started, run.record.Unvoted = true, run.record.Unvoted || haltHeightOf(run.session, run.record.Name) > 0
@@ -240,33 +246,34 @@ func (run *upgradeRun) recordStart(ctx context.Context, next nextAction) error {
 			network.SetUpgradeRecord(vnet, run.record)
 		}
 		for _, ordinal := range nodesBeingUpgraded(vnet) {
-			if network.TransitionOf(vnet, ordinal).Height < run.record.Height { // left by an earlier upgrade, and no other run would remove it
+			// Remove a transition that an earlier upgrade has left, because no other run would remove it.
+			if network.TransitionOf(vnet, ordinal).Height < run.record.Height {
 				network.SetTransition(vnet, ordinal, nil)
 			}
 		}
 		for _, ordinal := range halted {
-			if needsUpgradeTransition(run.session, vnet, units, ordinal) {
-				pendingWork := gate.NewSupersedingTransition(vnet, units, ordinal, v1alpha1.TransitionUpgrade, run.record.Height)
-				run.runner.Baselines.RecordBaseline(ordinal, pendingWork, units.ByOrdinal[ordinal].Pod, run.record.Height)
+			if needsUpgradeTransition(run.session, vnet, states, ordinal) {
+				pendingWork := gate.NewSupersedingTransition(vnet, states, ordinal, v1alpha1.TransitionUpgrade, run.record.Height)
+				run.runner.Baselines.RecordBaseline(ordinal, pendingWork, states.ByOrdinal[ordinal].Pod, run.record.Height)
 				network.SetTransition(vnet, ordinal, pendingWork)
 			}
 		}
 	})
 }
 
-// needsUpgradeTransition reports whether a halted node gets an upgrade transition. That transition replaces an
-// unfinished restart, but not an unfinished key change or resync. An unused node with its own StatefulSet gets no
-// transition, because status.roster, where transitions are stored, does not list it.
-func needsUpgradeTransition(session *step.Session, vnet *v1alpha1.ValidatorNetwork, units *workload.NodeStates, ordinal int) bool {
+// needsUpgradeTransition reports whether a halted node gets an upgrade transition. That transition supersedes an
+// unfinished restart, but not an unfinished key change or resync. A leftover validator node gets no transition either:
+// a node that has its own StatefulSet, is not desired, and is not listed in status.roster, where transitions are stored.
+func needsUpgradeTransition(session *step.Session, vnet *v1alpha1.ValidatorNetwork, states *workload.NodeStates, ordinal int) bool {
 	survivesUpgrade := transition.TraitsOf(network.TransitionOf(vnet, ordinal)).KeepsRevision()
 	if survivesUpgrade {
 		return false
 	}
-	return units.SharedStatefulSet != nil || roster.IsFollower(ordinal) ||
+	return states.SharedStatefulSet != nil || roster.IsFollower(ordinal) ||
 		session.DesiredNodes().Has(ordinal) || network.RosterEntryOf(vnet, ordinal) != nil
 }
 
-// maxReplacements bounds how often one validator's pod is replaced by one run.
+// maxReplacements bounds how often one run replaces a node's pod.
 const maxReplacements = 5
 
 // applyAction records the upgrade, writes the image into the pod templates, and replaces the pods that next lists.
@@ -274,6 +281,7 @@ func (run *upgradeRun) applyAction(ctx context.Context, next nextAction) error {
 	if next.clusterReturned { // the time that a cluster was unreachable does not count against its nodes
 		run.deadline = time.Now().Add(run.runner.StartTimeout())
 	}
+	// If there is still something to change after the deadline, another client keeps undoing this run's changes.
 	if run.started && time.Now().After(run.deadline) {
 		return fault.New(fault.TimedOut, "%w the pod template", errTemplateReverted)
 	}
@@ -285,44 +293,45 @@ func (run *upgradeRun) applyAction(ctx context.Context, next nextAction) error {
 	if err := run.writeTemplates(ctx, next); err != nil {
 		return err
 	}
-	units, err := run.runner.ListNodeStates(ctx)
+	states, err := run.runner.ListNodeStates(ctx)
 	if err != nil {
 		return err
 	}
 	var pods []gate.PodDeletion
 	for _, ordinal := range next.haltedNodes.Union(next.prematureNodes) {
-		unit, observedPod := units.ByOrdinal[ordinal], next.units.ByOrdinal[ordinal].Pod
-		revision := unit.TemplateRevision
+		state, observedPod := states.ByOrdinal[ordinal], next.units.ByOrdinal[ordinal].Pod
+		revision := state.TemplateRevision
 		switch {
-		case unit.ClusterErr != nil:
+		case state.ClusterErr != nil:
 			continue
 		case next.prematureNodes.Has(ordinal):
-			revision = unit.CurrentRevision
+			revision = state.CurrentRevision
 		case run.record.Image == "" && slices.Contains(run.record.PreviousRevisions, revision):
-			return outdatedTemplateError(units, ordinal)
-		case run.record.Image != "" && unit.TemplateImage != run.record.Image && rollout.UpgradeThatOutdates(run.session.Network, "", unit.TemplateImage) != nil:
+			return outdatedTemplateError(states, ordinal)
+		case run.record.Image != "" && state.TemplateImage != run.record.Image &&
+			rollout.UpgradeThatOutdates(run.session.Network, "", state.TemplateImage) != nil:
 			continue // another client has reverted the image; the next poll sets it again
 		}
 		run.replacementCounts[ordinal]++
 		if run.replacementCounts[ordinal] > maxReplacements {
 			return fault.New(fault.TimedOut, "%s was recreated with the wrong binary %d times: %w %s",
-				units.Layout.DisplayName(ordinal), maxReplacements, errTemplateReverted, units.Layout.Workload(ordinal))
+				states.Layout.DisplayName(ordinal), maxReplacements, errTemplateReverted, states.Layout.Workload(ordinal))
 		}
 		pods = append(pods, gate.PodDeletion{Ordinal: ordinal, Pod: observedPod, Revision: revision})
 	}
 	run.retryRequested = false
-	return run.replacePods(ctx, units, pods)
+	return run.replacePods(ctx, states, pods)
 }
 
 // replacePods deletes the pods. If the deletion is refused because another client has changed a pod template since
-// units was read, it returns no error: the next poll sets the image again.
-func (run *upgradeRun) replacePods(ctx context.Context, units *workload.NodeStates, pods []gate.PodDeletion) error {
+// states was read, it returns no error: the next poll sets the image again.
+func (run *upgradeRun) replacePods(ctx context.Context, states *workload.NodeStates, pods []gate.PodDeletion) error {
 	if len(pods) == 0 {
 		return nil
 	}
 	run.session.Log.Info(fmt.Sprintf("replacing %s at height %d", plan.CountNoun(len(pods), "pod"), run.record.Height))
 	began := time.Now()
-	err := run.runner.Stop(ctx, gate.StopRequest{Purpose: admission.Upgrade, Deletions: pods, NodeStates: units})
+	err := run.runner.Stop(ctx, gate.StopRequest{Purpose: admission.Upgrade, Deletions: pods, NodeStates: states})
 	run.deadline = run.deadline.Add(time.Since(began))   // a slow stop must not use up the time for the start
 	if refused := gate.RefusalsIn(err); refused != nil { // the other nodes continue, and the next poll reports the cause
 		for ordinal, refusal := range refused {
@@ -339,7 +348,7 @@ func (run *upgradeRun) replacePods(ctx context.Context, units *workload.NodeStat
 	}
 	current, listErr := run.runner.ListNodeStates(ctx)
 	templateChanged := func(p gate.PodDeletion) bool {
-		return current.ByOrdinal[p.Ordinal].TemplateRevision != units.ByOrdinal[p.Ordinal].TemplateRevision
+		return current.ByOrdinal[p.Ordinal].TemplateRevision != states.ByOrdinal[p.Ordinal].TemplateRevision
 	}
 	if listErr != nil || slices.ContainsFunc(pods, templateChanged) {
 		return listErr
@@ -347,6 +356,6 @@ func (run *upgradeRun) replacePods(ctx context.Context, units *workload.NodeStat
 	return err
 }
 
-func outdatedTemplateError(units *workload.NodeStates, ordinal int) error {
-	return fault.New(fault.TimedOut, "the pod template of %s still has the binary that has halted", units.Layout.Workload(ordinal))
+func outdatedTemplateError(states *workload.NodeStates, ordinal int) error {
+	return fault.New(fault.TimedOut, "the pod template of %s still has the binary that has halted", states.Layout.Workload(ordinal))
 }

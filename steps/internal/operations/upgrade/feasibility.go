@@ -24,17 +24,21 @@ import (
 
 // The reasons of the condition UpgradeUnprepared.
 const (
-	ReasonNoUpgradeEntry    = "NoEntry"
-	ReasonNothingToDeploy   = "NothingToDeploy"
-	ReasonPreflightFailed   = "PreflightFailed"
+	// ReasonNoUpgradeEntry means that the chain plans an upgrade that spec.upgrades does not list.
+	ReasonNoUpgradeEntry = "NoEntry"
+	// ReasonNothingToDeploy means that Rollcall has no new binary to deploy, or cannot change a node's pod template.
+	ReasonNothingToDeploy = "NothingToDeploy"
+	// ReasonPreflightFailed means that a check of the pods' restarts has failed.
+	ReasonPreflightFailed = "PreflightFailed"
+	// ReasonHaltHeightRefused means that a halt height in spec.upgrades cannot be used, or has been missed.
 	ReasonHaltHeightRefused = "HaltHeightRefused"
 	// ReasonCosmovisorUnconfirmed means that the pods may or may not run Cosmovisor. It raises the alert, but does not
 	// stop the periodic reconciliation from starting the upgrade.
 	ReasonCosmovisorUnconfirmed = v1alpha1.ReasonCosmovisorUnconfirmed
 )
 
-// CheckFeasible returns an error if an upgrade that has not started would fail at its height. Callers ignore the error
-// once the chain has halted, because refusing the upgrade would only keep the chain halted.
+// CheckFeasible returns an error if an upgrade that has not started would fail at its height. Once the chain has
+// halted, the error no longer prevents the upgrade, because refusing the upgrade would only keep the chain halted.
 //
 // haltHeightMissing is true if a rolling restart must first set halt-height on the chain nodes.
 func CheckFeasible(ctx context.Context, session *step.Session, upgrading *plan.Upgrade) (haltHeightMissing bool, err error) {
@@ -52,34 +56,34 @@ func CheckFeasible(ctx context.Context, session *step.Session, upgrading *plan.U
 		}
 		haltHeightMissing = len(change.PodsToRestart) > 0
 	}
-	units, err := session.Workload.List(ctx)
+	states, err := session.Workload.List(ctx)
 	if err != nil {
 		return false, err
 	}
 	replacesPods := !upgrading.SwitchesInPlace
-	return haltHeightMissing, checkRestarts(ctx, session, units, upgrading.RequestedImage, replacesPods)
+	return haltHeightMissing, checkRestarts(ctx, session, states, upgrading.RequestedImage, replacesPods)
 }
 
 // checkRestarts checks that every chain node can start again on the halted chain. replacesPods is false if the nodes
 // restart inside their existing pods, as with Cosmovisor.
-func checkRestarts(ctx context.Context, session *step.Session, units *workload.NodeStates, image string, replacesPods bool) error {
-	hazards, err := hazard.FindInNetwork(ctx, session.Clients, session.Network, units)
+func checkRestarts(ctx context.Context, session *step.Session, states *workload.NodeStates, image string, replacesPods bool) error {
+	hazards, err := hazard.FindInNetwork(ctx, session.Clients, session.Network, states)
 	if err != nil {
 		return err
 	}
-	facts, nodes := rollout.NewPlanner(session.Network, units), roster.WithoutFollowers(units.ExpectedNodes())
-	keepsRunningRevision := slices.ContainsFunc(nodes, func(o int) bool { return facts.BaseForImage(o, image) != "" })
+	planner, nodes := rollout.NewPlanner(session.Network, states), roster.WithoutFollowers(states.ExpectedNodes())
+	keepsRunningRevision := slices.ContainsFunc(nodes, func(o int) bool { return planner.BaseForImage(o, image) != "" })
 	if finding, blocks := hazards.FirstRestartBlocker(replacesPods && !keepsRunningRevision); blocks {
 		return fault.New(fault.Refused, "%s", finding.Message).WithAdvice("%s", finding.Advice)
 	}
-	if err := checkSentriesUpgradable(ctx, session, units, image); err != nil || !replacesPods {
+	if err := checkSentriesUpgradable(ctx, session, states, image); err != nil || !replacesPods {
 		return err
 	}
-	bases, err := BaseRevisions(ctx, session, units, nodes, image, phaseBeforeHalt)
+	bases, err := BaseRevisions(ctx, session, states, nodes, image, phaseBeforeHalt)
 	if err != nil && !fault.HasCode(err, fault.Config) { // if a revision is unreadable (fault.Config), the upgrade deploys the current template
 		return err
 	}
-	return preflight(ctx, session, units, RestartsToCheck(session, units, nodes, image, bases))
+	return preflight(ctx, session, states, RestartsToCheck(session, states, nodes, image, bases))
 }
 
 // HazardWarnings turns a network's hazards (settings that can hinder an upgrade or a recovery) into warnings for a
@@ -89,7 +93,8 @@ func HazardWarnings(report hazard.Report) (warnings []remedy.Advice) {
 		warnings = append(warnings, remedy.New("%s; %s", finding.Message, finding.Advice))
 	}
 	for _, finding := range report.Unchecked {
-		// The other checks are expected to be skipped, because an operation's ServiceAccount cannot make them.
+		// Of the checks that were skipped, only this one deserves a warning. The others are always skipped, because an
+		// operation's ServiceAccount lacks the permissions.
 		if finding.Kind == hazard.DoubleSignCheck {
 			warnings = append(warnings, remedy.New("%s; check it with: %s", finding.Message, remedy.Doctor()))
 		}

@@ -34,7 +34,7 @@ import (
 type Upcoming struct {
 	chain.Upgrade
 	Head           int64         // the highest block; 0 when no node responds
-	Interval       time.Duration // between blocks; a second when unknown
+	Interval       time.Duration // the time between blocks; one second when unknown
 	alreadyStarted bool          // an earlier run has started the upgrade
 }
 
@@ -70,7 +70,8 @@ func (u *Upcoming) refreshHeight(ctx context.Context, session *step.Session) err
 	case err != nil:
 		return err
 	case u.Name == "" || network.UpgradeRecord(session.Network, u.Name) != nil:
-	case observed.Head == 0 && observed.Planned.Height == 0, observed.Head > 0 && observed.Head < u.Head: // a lagging node may not have the plan yet
+	// No node responds, or only a lagging node, which may not have the plan yet. Neither shows a cancellation.
+	case observed.Head == 0 && observed.Planned.Height == 0, observed.Head > 0 && observed.Head < u.Head:
 		if session.Common.Resume {
 			break
 		}
@@ -108,7 +109,8 @@ func selectUpgrade(ctx context.Context, session *step.Session, observed *Observa
 		return next, err
 	}
 	if entry := network.UpgradeEntry(vnet, observed.Planned.Name); entry != nil && (session.LockHold != nil || entry.HaltHeight == candidates.Height) {
-		// AwaitHeight has checked the height; since then the plan may have moved, or the nodes may have halted late.
+		// Accept any height. AwaitHeight has checked the expected height, and since then the plan may have moved, or
+		// the nodes may have halted late.
 		candidates.Height = 0
 	}
 	if len(vnet.Status.Upgrades) > 0 {
@@ -259,40 +261,40 @@ func canPlanFromPodsAlone(err error, next Upcoming) bool {
 func planWarnings(
 	ctx context.Context, observed *Observation, snapshot *census.Census, upgrading *plan.Upgrade, halted bool,
 ) (warnings []remedy.Advice) {
-	session, units := observed.session, observed.Units
-	if unknown := units.UnreadableNodes(); len(unknown) > 0 {
-		warnings = append(warnings, remedy.Text(describeDeferred(units, unknown)+"; the upgrade continues in the other clusters"))
+	session, states := observed.session, observed.Units
+	if unknown := states.UnreadableNodes(); len(unknown) > 0 {
+		warnings = append(warnings, remedy.Text(describeDeferred(states, unknown)+"; the upgrade continues in the other clusters"))
 	}
 	if network.UpgradeRecord(session.Network, upgrading.Name) == nil {
 		phase := phaseBeforeHalt
 		if halted {
 			phase = PhaseAtHalt
 		}
-		nodes := observed.includedNodes(units.ExpectedNodes(), upgrading.RequestedImage)
+		nodes := observed.includedNodes(states.ExpectedNodes(), upgrading.RequestedImage)
 		warnings = append(warnings, observed.leftBehindWarnings(ctx, snapshot, upgrading)...)
 		warnings = append(warnings, refusedStartWarnings(ctx, session, nodes, upgrading)...)
-		bases, err := BaseRevisions(ctx, session, units, nodes, upgrading.RequestedImage, phase)
+		bases, err := BaseRevisions(ctx, session, states, nodes, upgrading.RequestedImage, phase)
 		if err != nil {
 			warnings = append(warnings, remedy.New("a pending change of the pod template may be deployed: %s", step.ErrorAdvice(err)))
 		}
-		warnings = append(warnings, RevertedTemplateWarnings(units, bases, upgrading.RequestedImage)...)
+		warnings = append(warnings, RevertedTemplateWarnings(states, bases, upgrading.RequestedImage)...)
 		var skip []restartcheck.CheckName
 		if upgrading.SwitchesInPlace { // no pod is deleted
 			skip = []restartcheck.CheckName{restartcheck.DataCheck, restartcheck.OwnerCheck, restartcheck.ReferencesCheck, restartcheck.KeyMountCheck}
 		}
-		warnings = append(warnings, session.RestartChecker(units).Warnings(ctx, RestartsToCheck(session, units, nodes, upgrading.RequestedImage, bases),
+		warnings = append(warnings, session.RestartChecker(states).Warnings(ctx, RestartsToCheck(session, states, nodes, upgrading.RequestedImage, bases),
 			skip...)...)
 	}
-	hazards, err := hazard.FindInNetwork(ctx, session.Clients, session.Network, units)
+	hazards, err := hazard.FindInNetwork(ctx, session.Clients, session.Network, states)
 	if err != nil { // before the height, CheckFeasible fails on this error
 		return append(warnings, remedy.New("the workloads were not checked for hazards: %s", step.ErrorAdvice(err)))
 	}
 	return append(warnings, HazardWarnings(hazards)...)
 }
 
-// lockTTLSeconds returns a TTL for the network's lock that expires before any validator would be jailed. If the run
-// dies between two pod deletions, the chain may resume without the remaining validators. They then miss blocks until
-// the lock has expired, and another run has taken over.
+// lockTTLSeconds returns a TTL for the network's lock that expires before any validator would be jailed, or 0 if no
+// such TTL applies. If the run dies between two pod deletions, the chain may resume without the remaining validators.
+// They then miss blocks until the lock has expired, and another run has taken over.
 func lockTTLSeconds(ctx context.Context, session *step.Session, snapshot *census.Census, scope roster.Ordinals) (seconds int32) {
 	if session.LockHold == nil || snapshot.BlockInterval <= 0 {
 		return 0
@@ -309,7 +311,7 @@ func lockTTLSeconds(ctx context.Context, session *step.Session, snapshot *census
 
 // imageFromPodTemplate returns an image that a user has put into the pod template, and that overrides the image in
 // spec.upgrades. It returns "" if there is none.
-func imageFromPodTemplate(session *step.Session, next Upcoming, units *workload.NodeStates) string {
+func imageFromPodTemplate(session *step.Session, next Upcoming, states *workload.NodeStates) string {
 	entry := network.UpgradeEntry(session.Network, next.Name)
 	if entry == nil || entry.Image == "" || session.Common.Resume {
 		return ""
@@ -317,16 +319,18 @@ func imageFromPodTemplate(session *step.Session, next Upcoming, units *workload.
 	isUsable := func(image string) bool {
 		return rollout.UpgradeThatOutdates(session.Network, "", image) == nil && checkNotLaterUpgradeImage(session.Network, next.Name, image) == nil
 	}
-	for _, ordinal := range roster.WithoutFollowers(units.ExpectedNodes()) {
-		if unit := units.ByOrdinal[ordinal]; unit.IsOutdated && unit.TemplateImage != workload.NodeContainer(unit.Pod).Image && isUsable(unit.TemplateImage) {
-			return unit.TemplateImage
+	for _, ordinal := range roster.WithoutFollowers(states.ExpectedNodes()) {
+		state := states.ByOrdinal[ordinal]
+		if state.IsOutdated && state.TemplateImage != workload.NodeContainer(state.Pod).Image && isUsable(state.TemplateImage) {
+			return state.TemplateImage
 		}
 	}
 	return ""
 }
 
-// chooseImage returns the image that a run deploys: the run's parameter image, or else the image recorded for the
-// upgrade.
+// chooseImage returns the image that a run deploys: the requested image, or else the image in spec.upgrades, in the
+// status, or in an interrupted run's plan. Once the run holds the lock, the entry in spec.upgrades takes precedence,
+// because a user may have corrected it since the request.
 func chooseImage(session *step.Session, next Upcoming, image string) (string, error) {
 	vnet := session.Network
 	entry, record := network.UpgradeEntry(vnet, next.Name), network.UpgradeRecord(vnet, next.Name)

@@ -24,9 +24,9 @@ import (
 // This file explains why a chain is still halted after an upgrade has replaced the pods. It distinguishes nodes that
 // are only slow, for example because of a migration, from nodes that need a user.
 
-// pollWhileHalted returns the outcome of one poll on such a chain. If a fault needs a user, it ends the wait, because
-// the repair needs the network's lock, which this run holds. A node that runs but does not respond counts as starting:
-// it executes the upgrade's block, with all migrations, before it opens its RPC port.
+// pollWhileHalted returns the outcome of one poll on a chain that is still halted. It ends the wait if a user must
+// intervene, because the repair needs the network's lock, which this run holds. A node that runs but does not respond
+// counts as starting: it executes the upgrade's block, with all migrations, before it opens its RPC port.
 func (w *actionWaiter) pollWhileHalted(
 	ctx context.Context, observed *Observation, upgradedNodes roster.Ordinals, reconnecting bool,
 ) step.PollResult {
@@ -60,7 +60,7 @@ func (w *actionWaiter) pollWhileHalted(
 	return step.Failed(fault.New(fault.TimedOut, "the chain did not resume: %s", fault.JoinClauses(append([]string{diagnosis.Message}, podErrors...))))
 }
 
-// mayResumeWithoutAction reports whether a halt may end without any action in this network, because validators that
+// mayResumeWithoutAction reports whether a halt might end without any action in this network, because validators that
 // other companies run may still be upgrading.
 func mayResumeWithoutAction(diagnosis *census.Diagnosis) bool {
 	return diagnosis.MayResolveItself || slices.Contains([]census.Cause{census.CauseUnknown, census.CauseTooLittlePower, census.CauseStarting},

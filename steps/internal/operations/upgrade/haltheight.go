@@ -57,8 +57,8 @@ func (h haltHeightPlanSource) PlannedUpgradeAt(ctx context.Context, endpoint cha
 	}
 	executed, err := h.lastExecutedBlock(ctx, endpoint)
 	for _, entry := range h.haltEntries {
-		// The upgrade's height is the halt height, or one block more if the node has executed that block and so may
-		// halt late.
+		// An upgrade that has started keeps its recorded height. Otherwise the height is the halt height, or the next
+		// block if the node has already executed the block at the halt height, as a node that halts late does.
 		height := cmp.Or(h.startedHeights[entry.Name], min(max(entry.HaltHeight, executed+1), entry.HaltHeight+1))
 		if height > executed && (next.Height == 0 || height < next.Height) {
 			next = chain.Upgrade{Name: entry.Name, Height: height}

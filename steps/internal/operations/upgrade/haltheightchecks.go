@@ -33,8 +33,8 @@ type haltHeightError struct{ error }
 func (e haltHeightError) Unwrap() error { return e.error }
 
 // CheckHaltHeight returns the change that makes the nodes' halt-height setting match spec.upgrades. It returns an error
-// unless every node will stop at the next halt height. A change that removes the setting is valid even with an error.
-// snapshot is the observed state of the pods and the chain.
+// unless every node will stop at the next halt height. If the returned change removes the setting, the caller can apply
+// it even if there is an error. snapshot is the observed state of the pods and the chain.
 func CheckHaltHeight(ctx context.Context, session *step.Session, snapshot *census.Census) (plan.HaltHeightChange, error) {
 	session.ReadIgnoredHaltHeights(ctx, snapshot)
 	change := plan.PendingHaltHeight(session.Network, snapshot, session.DesiredValidators)
@@ -43,8 +43,9 @@ func CheckHaltHeight(ctx context.Context, session *step.Session, snapshot *censu
 	if err == nil && change.Height > 0 && !session.MayPauseChain() {
 		err = plan.RequireNoPause(snapshot, change.PodsToRestart, commandAllowingPause(session.Network, change.Height))
 	}
-	// Check the peer connections before the first node gets the setting. A connection that breaks later could be
-	// repaired in time only by the rolling restart itself.
+	// Before the first node gets the setting, check that the quorum does not depend on a single node to relay its
+	// messages. Skip that check once some nodes have the setting: only the rolling restart itself could then repair the
+	// connections in time, so it must not be refused.
 	hasPod := func(o int) bool { return snapshot.NodeStates.ByOrdinal[o].Pod != nil }
 	mustSet := err == nil && change.Height > 0 && len(change.PodsToRestart) > 0
 	if mustSet && !slices.ContainsFunc(plan.NodesToUpdate(session.Network, snapshot, session.DesiredValidators).Without(change.PodsToRestart), hasPod) {
@@ -100,33 +101,34 @@ func checkNodesCanHalt(ctx context.Context, session *step.Session, snapshot *cen
 // checkNodeCanHalt returns an error if one node cannot be given the halt height. rollcall-node is the optional wrapper
 // that starts the chain's binary, and logs the settings that it has applied.
 func checkNodeCanHalt(ctx context.Context, session *step.Session, snapshot *census.Census, ordinal int, change plan.HaltHeightChange) error {
-	unit, validator, title := snapshot.NodeStates.ByOrdinal[ordinal], snapshot.Get(ordinal), snapshot.DisplayName(ordinal)
-	if unit.Pod == nil {
+	state, validator, displayName := snapshot.NodeStates.ByOrdinal[ordinal], snapshot.Get(ordinal), snapshot.DisplayName(ordinal)
+	if state.Pod == nil {
 		return nil
 	}
 	var log string
-	if nodepod.UsesWrapper(workload.NodeContainer(unit.Pod)) {
-		// The log may be rotated; CheckEnoughPowerHalted later checks that the node has halted.
-		log, _ = workload.LogHead(ctx, session.Clients, unit.Pod)
+	if nodepod.UsesWrapper(workload.NodeContainer(state.Pod)) {
+		// The start of the log may be gone after a log rotation. That is tolerated, because CheckEnoughPowerHalted
+		// later checks that the node has halted.
+		log, _ = workload.LogHead(ctx, session.Clients, state.Pod)
 	}
-	isSet := workload.HaltHeight(workload.NodeContainer(unit.Pod)) == change.Height && snapshot.IgnoredHaltHeights[ordinal] == ""
+	isSet := workload.HaltHeight(workload.NodeContainer(state.Pod)) == change.Height && snapshot.IgnoredHaltHeights[ordinal] == ""
 	wrapperReport := nodeapi.ParseReports(log).Prepared
 	wrapperTooOld := wrapperReport != nil &&
 		(wrapperReport.SnapshotInterval == nil || isSet && wrapperReport.HaltHeight != change.Height)
 	switch {
 	case snapshot.IsHalted() && !isSet:
 		return fault.New(fault.Refused, "%s does not have halt height %d, and no restart can set it while the chain is halted",
-			title, change.Height).
+			displayName, change.Height).
 			WithAdvice("%s: %s; then run: %s", remedy.RemoveUpgrade.WithText("remove the entry from spec.upgrades"), edit.Network(session.Network),
 				remedy.Recover())
 	case snapshot.Height >= change.Height && !isSet:
 		return plan.HaltHeightChange{AbandonedHeight: change.Height}.CheckNotTooLate(session.Network, snapshot)
 	case wrapperTooOld:
-		return fault.New(fault.Refused, "the rollcall-node of %s is too old to set a halt height", title).
+		return fault.New(fault.Refused, "the rollcall-node of %s is too old to set a halt height", displayName).
 			WithAdvice("%s, then run: %s", remedy.UpdateRollcallNode.WithText("update the rollcall-node image in the pod template"), remedy.Roll())
 	case validator != nil && validator.Node != nil && predatesSDK050(validator.Node.Version):
 		return fault.New(fault.Refused, "%s runs CometBFT %s: before Cosmos SDK 0.50, a restarted node continues above its halt height",
-			title, validator.Node.Version).
+			displayName, validator.Node.Version).
 			WithAdvice("schedule the upgrade by a governance proposal")
 	case !change.PodsToRestart.Has(ordinal):
 		return nil
@@ -142,33 +144,33 @@ func predatesSDK050(cometVersion string) bool {
 // checkTemplate returns an error if Rollcall cannot edit a node's pod template. It also rejects a template with another
 // undeployed change, because the restart that sets the halt height would deploy that change too.
 func checkTemplate(ctx context.Context, session *step.Session, snapshot *census.Census, ordinal int) error {
-	unit, title := snapshot.NodeStates.ByOrdinal[ordinal], snapshot.DisplayName(ordinal)
+	state, displayName := snapshot.NodeStates.ByOrdinal[ordinal], snapshot.DisplayName(ordinal)
 	if err := snapshot.NodeStates.Layout.RequirePodTemplate(ordinal); err != nil {
 		return err
 	}
-	if unit.RestartBlocker != nil {
-		return unit.RestartBlocker
+	if state.RestartBlocker != nil {
+		return state.RestartBlocker
 	}
-	if unit.Controller != "" {
-		return workload.OperatorOwnedError(snapshot.NodeStates.Layout.StatefulSetName(ordinal), unit.Controller)
+	if state.Controller != "" {
+		return workload.OperatorOwnedError(snapshot.NodeStates.Layout.StatefulSetName(ordinal), state.Controller)
 	}
-	hasPendingChange, err := workload.HasPendingChange(ctx, session.Clients, unit)
+	hasPendingChange, err := workload.HasPendingChange(ctx, session.Clients, state)
 	if err != nil || !hasPendingChange {
 		return err
 	}
 	advice := remedy.New("%s, or deploy it first: %s", remedy.FixTemplate.WithText("revert the change"), remedy.Roll())
-	if unit.TemplateImage != workload.NodeContainer(unit.Pod).Image {
+	if state.TemplateImage != workload.NodeContainer(state.Pod).Image {
 		advice = remedy.New("%s; the upgrade's image belongs only in spec.upgrades until the height", advice)
 	}
 	return fault.New(fault.Refused,
 		"the pod template of %s has a pending change, which the restart that sets the halt height would deploy",
-		title).
+		displayName).
 		WithAdvice("%s", advice)
 }
 
-// CheckEnoughPowerHalted returns an error if a third of the voting power has not stopped at an upgrade's halt height,
-// and executes that block with the previous binary. Neither binary would then have a quorum. If at least one validator
-// has not stopped, the validators whose nodes keep crashing count toward that third too.
+// CheckEnoughPowerHalted returns an error if a third of the voting power ignores an upgrade's halt height, and so
+// executes the block at that height with the previous binary. Neither binary would then have a quorum. If at least one
+// validator has not stopped, the validators whose nodes keep crashing count toward that third too.
 func (obs *Observation) CheckEnoughPowerHalted(ctx context.Context, upgrade chain.Upgrade) error {
 	vnet := obs.session.Network
 	entry := network.UpgradeEntry(vnet, upgrade.Name)
@@ -228,10 +230,12 @@ func (obs *Observation) CheckEnoughPowerHalted(ctx context.Context, upgrade chai
 // isFailingBelowHeight reports whether a validator has a single node, and that node keeps failing before it has halted
 // for an upgrade.
 func (obs *Observation) isFailingBelowHeight(ctx context.Context, ordinal int, upgrade chain.Upgrade) bool {
-	return !obs.session.Layout.SharesSigner(ordinal) && plan.CrashesWithoutHaltMessage(obs.Units.ByOrdinal[ordinal].Pod) && !obs.hasHaltedFor(ctx, ordinal, upgrade)
+	return !obs.session.Layout.SharesSigner(ordinal) && plan.CrashesWithoutHaltMessage(obs.Units.ByOrdinal[ordinal].Pod) &&
+		!obs.hasHaltedFor(ctx, ordinal, upgrade)
 }
 
-// executesUpgradeBlock reports whether a node executes the block of an upgrade at a halt height with the previous binary.
+// executesUpgradeBlock reports whether a node fails to stop at a halt height, and so executes the upgrade's block with
+// the previous binary.
 func (obs *Observation) executesUpgradeBlock(
 	ctx context.Context, planSource haltHeightPlanSource, ordinal int, upgrade chain.Upgrade, haltHeight int64,
 ) (bool, error) {

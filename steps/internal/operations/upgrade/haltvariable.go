@@ -39,22 +39,22 @@ func variableAdvice(vnet *v1alpha1.ValidatorNetwork) remedy.Advice {
 
 // RequireHaltHeightConfirmed returns an error if any node ignores the halt height. ignored maps the ordinal of each
 // such node to the evidence.
-func RequireHaltHeightConfirmed(vnet *v1alpha1.ValidatorNetwork, units *workload.NodeStates, height int64, ignored map[int]string) error {
+func RequireHaltHeightConfirmed(vnet *v1alpha1.ValidatorNetwork, states *workload.NodeStates, height int64, ignored map[int]string) error {
 	nodes := roster.Ordinals(slices.Sorted(maps.Keys(ignored)))
 	if len(nodes) == 0 {
 		return nil
 	}
-	halting := slices.DeleteFunc(units.ExpectedNodes().Without(nodes), func(o int) bool {
-		return workload.HaltHeight(workload.NodeContainer(units.ByOrdinal[o].Pod)) != height
+	halting := slices.DeleteFunc(states.ExpectedNodes().Without(nodes), func(o int) bool {
+		return workload.HaltHeight(workload.NodeContainer(states.ByOrdinal[o].Pod)) != height
 	})
 	others := "no other node has the setting"
 	if len(halting) > 0 {
 		others = plan.CountNoun(len(halting), "other node") + " would stop there"
 	}
-	return fault.New(fault.Refused, "%s did not confirm halt height %d, and %s", fault.JoinNames(units.Layout.Names(nodes)), height, others).
+	return fault.New(fault.Refused, "%s did not confirm halt height %d, and %s", fault.JoinNames(states.Layout.Names(nodes)), height, others).
 		Because("%s", ignored[nodes[0]]).
 		WithAdvice("if the variable's name is wrong, %s; if a flag or a script overrides it, fix that and run: %s; to cancel, %s, and reconcile removes the setting",
-			variableAdvice(vnet), remedy.Roll(units.Layout.Names(nodes)...), remedy.RemoveUpgrade.WithText("remove the entry from spec.upgrades"))
+			variableAdvice(vnet), remedy.Roll(states.Layout.Names(nodes)...), remedy.RemoveUpgrade.WithText("remove the entry from spec.upgrades"))
 }
 
 // checkRestartCanFixHaltHeight returns an error if a node ignores the halt height, and a restart would not help,
@@ -69,28 +69,28 @@ func checkRestartCanFixHaltHeight(vnet *v1alpha1.ValidatorNetwork, snapshot *cen
 }
 
 // readyNodesWithoutWrapper returns the nodes whose pod is ready, and does not run rollcall-node.
-func readyNodesWithoutWrapper(units *workload.NodeStates, nodes roster.Ordinals) roster.Ordinals {
+func readyNodesWithoutWrapper(states *workload.NodeStates, nodes roster.Ordinals) roster.Ordinals {
 	return slices.DeleteFunc(slices.Clone(nodes), func(o int) bool {
-		return !workload.IsReady(units.ByOrdinal[o].Pod) || nodepod.UsesWrapper(workload.NodeContainer(units.ByOrdinal[o].Pod))
+		return !workload.IsReady(states.ByOrdinal[o].Pod) || nodepod.UsesWrapper(workload.NodeContainer(states.ByOrdinal[o].Pod))
 	})
 }
 
 // checkNodesReportHaltHeight returns an error if a node cannot report its halt height, or if its own configuration
 // already sets a halt height. A node whose query merely fails is accepted, but must confirm the setting after its
 // restart.
-func checkNodesReportHaltHeight(ctx context.Context, session *step.Session, units *workload.NodeStates, nodes roster.Ordinals) error {
-	nodes = readyNodesWithoutWrapper(units, nodes)
+func checkNodesReportHaltHeight(ctx context.Context, session *step.Session, states *workload.NodeStates, nodes roster.Ordinals) error {
+	nodes = readyNodesWithoutWrapper(states, nodes)
 	heights, queryErrors := session.QueryHaltHeights(ctx, nodes)
 	for _, ordinal := range nodes {
 		switch {
 		case errors.Is(queryErrors[ordinal], chain.ErrHaltHeightUnreported):
 			return fault.New(fault.Refused, "%s does not run rollcall-node, and could not confirm a halt height",
-				units.Layout.DisplayName(ordinal)).
+				states.Layout.DisplayName(ordinal)).
 				Because("%s", queryErrors[ordinal].Error()).
 				WithAdvice("fix that first; or, %s", manualHaltAdvice)
-		case heights[ordinal] != 0 && workload.HaltHeight(workload.NodeContainer(units.ByOrdinal[ordinal].Pod)) == 0:
+		case heights[ordinal] != 0 && workload.HaltHeight(workload.NodeContainer(states.ByOrdinal[ordinal].Pod)) == 0:
 			return fault.New(fault.Refused, "%s has halt height %d in its own settings, which would also stop the new binary",
-				units.Layout.DisplayName(ordinal), heights[ordinal]).
+				states.Layout.DisplayName(ordinal), heights[ordinal]).
 				WithAdvice("remove that setting, then run: %s", remedy.Roll())
 		}
 	}
@@ -99,14 +99,14 @@ func checkNodesReportHaltHeight(ctx context.Context, session *step.Session, unit
 
 // chooseVariables returns the name of the halt height's environment variable, by ordinal, for the nodes that do not
 // run rollcall-node.
-func chooseVariables(ctx context.Context, session *step.Session, units *workload.NodeStates, nodes roster.Ordinals) (map[int]string, error) {
+func chooseVariables(ctx context.Context, session *step.Session, states *workload.NodeStates, nodes roster.Ordinals) (map[int]string, error) {
 	variables, byImage := map[int]string{}, map[string]string{}
 	for _, ordinal := range nodes {
-		unit := units.ByOrdinal[ordinal]
-		if nodepod.UsesWrapper(workload.NodeContainer(unit.Pod)) {
+		state := states.ByOrdinal[ordinal]
+		if nodepod.UsesWrapper(workload.NodeContainer(state.Pod)) {
 			continue
 		}
-		template, err := session.RestartChecker(units).PodFromRevision(ctx, ordinal, "")
+		template, err := session.RestartChecker(states).PodFromRevision(ctx, ordinal, "")
 		if err != nil {
 			return nil, err
 		}
@@ -114,16 +114,16 @@ func chooseVariables(ctx context.Context, session *step.Session, units *workload
 		if nodepod.UsesWrapper(node) {
 			continue
 		}
-		variables[ordinal] = cmp.Or(plan.HaltVariable(session.Network), byImage[unit.TemplateImage])
+		variables[ordinal] = cmp.Or(plan.HaltVariable(session.Network), byImage[state.TemplateImage])
 		if variables[ordinal] == "" {
-			if variables[ordinal], err = deriveVariable(ctx, session, units, ordinal); err != nil {
+			if variables[ordinal], err = deriveVariable(ctx, session, states, ordinal); err != nil {
 				return nil, err
 			}
-			byImage[unit.TemplateImage] = variables[ordinal]
+			byImage[state.TemplateImage] = variables[ordinal]
 		}
 		if setting := existingHaltSetting(node, variables[ordinal]); setting != "" {
 			return nil, fault.New(fault.Refused, "the pod template of %s sets %s itself, so Rollcall cannot set its halt height",
-				units.Layout.DisplayName(ordinal), setting).
+				states.Layout.DisplayName(ordinal), setting).
 				WithAdvice("remove it and run %s; or, %s", remedy.Roll(), manualHaltAdvice)
 		}
 	}
@@ -132,11 +132,11 @@ func chooseVariables(ctx context.Context, session *step.Session, units *workload
 
 // deriveVariable asks a running binary for the name of its halt-height variable. It queries any ready node with the
 // same image, because the node with the given ordinal may itself be down.
-func deriveVariable(ctx context.Context, session *step.Session, units *workload.NodeStates, ordinal int) (name string, err error) {
-	halter, ok := session.Adapter.(chain.HaltHeightReporter)
-	for _, o := range units.ExpectedNodes() {
-		if pod := units.ByOrdinal[o].Pod; ok && workload.IsReady(pod) && workload.NodeContainer(pod).Image == units.ByOrdinal[ordinal].TemplateImage {
-			name, err = halter.HaltVariable(ctx, census.Endpoint(session.Network, o))
+func deriveVariable(ctx context.Context, session *step.Session, states *workload.NodeStates, ordinal int) (name string, err error) {
+	reporter, ok := session.Adapter.(chain.HaltHeightReporter)
+	for _, o := range states.ExpectedNodes() {
+		if pod := states.ByOrdinal[o].Pod; ok && workload.IsReady(pod) && workload.NodeContainer(pod).Image == states.ByOrdinal[ordinal].TemplateImage {
+			name, err = reporter.HaltVariable(ctx, census.Endpoint(session.Network, o))
 			if name != "" {
 				return name, nil
 			}
@@ -146,7 +146,7 @@ func deriveVariable(ctx context.Context, session *step.Session, units *workload.
 		return "", haltHeightError{err}
 	}
 	return "", fault.New(fault.Refused, "%s does not report the name of its binary, so the variable for its halt height is unknown",
-		units.Layout.DisplayName(ordinal)).
+		states.Layout.DisplayName(ordinal)).
 		WithAdvice("%s", variableAdvice(session.Network))
 }
 

@@ -27,9 +27,9 @@ import (
 type likelihood int
 
 const (
-	noEvidence      likelihood = iota
-	handlerPossible            // causes a warning
-	handlerProbable            // causes an error, unless spec.upgrades confirms the name
+	noEvidence      likelihood = iota // causes no message
+	handlerPossible                   // causes a warning
+	handlerProbable                   // causes an error, unless spec.upgrades confirms the name
 )
 
 // handlerEvidence is evidence that a running binary has a handler.
@@ -87,7 +87,7 @@ func imageTag(image string) string {
 // runningBinary identifies the binary that a validator runs.
 type runningBinary struct {
 	version string // from abci_info; empty if unknown
-	image   string // empty if the image has several binaries
+	image   string // empty if the image may contain several binaries, as with Cosmovisor
 }
 
 // evidenceOfHandler returns the evidence that the binary has the named handler. declaredImage is the image in the
@@ -112,17 +112,17 @@ func (vote *proposalVote) findHandlerEvidence(ctx context.Context, observed *Obs
 	inspector, canInspect := vote.session.Adapter.(chain.Inspector)
 	queriedImages := map[string]bool{}
 	for _, ordinal := range roster.WithoutFollowers(slices.Sorted(maps.Keys(observed.Nodes))) {
-		unit := observed.Units.ByOrdinal[ordinal]
-		running := runningBinary{image: workload.NodeContainer(unit.Pod).Image}
+		state := observed.Units.ByOrdinal[ordinal]
+		running := runningBinary{image: workload.NodeContainer(state.Pod).Image}
 		if queriedImages[running.image] {
 			continue
 		}
 		queriedImages[running.image] = true
-		if unit.MayRunCosmovisor() {
+		if state.MayRunCosmovisor() {
 			running.image = ""
 		}
 		if canInspect {
-			info, _ := inspector.Inspect(ctx, census.Endpoint(vote.session.Network, ordinal)) // the image remains as evidence
+			info, _ := inspector.Inspect(ctx, census.Endpoint(vote.session.Network, ordinal)) // after an error, only the image is evidence
 			running.version = info.Version
 		}
 		if found := running.evidenceOfHandler(vote.upgrade.Name, declaredImage); found.likelihood > strongest.likelihood {

@@ -24,7 +24,7 @@ import (
 // that risk.
 
 // AddSecondPeerPath restarts a second node if the validators are connected only through a hub. Call it after all nodes
-// were restarted together. It only warns if the quorum allows no restart.
+// were restarted together. If no validator can be restarted safely, it logs a warning and returns nil.
 func AddSecondPeerPath(ctx context.Context, session *step.Session, runner *restart.Runner) error {
 	hubs := runner.RedialedNodes()
 	if len(hubs) == 0 && runner.LastCensus != nil {
@@ -53,10 +53,10 @@ func AddSecondPeerPath(ctx context.Context, session *step.Session, runner *resta
 
 // findNodeRestartedLast returns the node that an interrupted run may have made a hub, if any. That node's pod was
 // created so long after all other pods that the DNS caches already had their new addresses.
-func findNodeRestartedLast(units *workload.NodeStates) roster.Ordinals {
-	pods := units.Pods()
+func findNodeRestartedLast(states *workload.NodeStates) roster.Ordinals {
+	pods := states.Pods()
 	for o, pod := range pods {
-		if len(pods) > 2 && !roster.IsFollower(o) && !restart.DNSCacheMayBeStale(units, pod.CreationTimestamp.Time, o) {
+		if len(pods) > 2 && !roster.IsFollower(o) && !restart.DNSCacheMayBeStale(states, pod.CreationTimestamp.Time, o) {
 			return roster.Ordinals{o}
 		}
 	}

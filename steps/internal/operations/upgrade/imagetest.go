@@ -25,7 +25,8 @@ import (
 // reconciliation, and reports an unusable image in the ValidatorNetwork's condition UpgradeUnprepared.
 
 // withImageFailure takes a reason and a message for that condition. It returns them unchanged if they already report a
-// problem, or if no image has failed. Otherwise it returns the image's failure.
+// problem, or if no image has failed. A reminder about Cosmovisor does not count as a problem. Otherwise it returns the
+// image's failure.
 func withImageFailure(
 	ctx context.Context, session *step.Session, snapshot *census.Census, upgrades *drift.Upgrades, reason string, message remedy.Advice,
 ) (string, remedy.Advice) {
@@ -51,7 +52,7 @@ func checkDeclaredImages(ctx context.Context, session *step.Session, snapshot *c
 			test = testImage(ctx, session, snapshot.NodeStates, entry)
 		}
 		switch subject := fmt.Sprintf("image %s of upgrade %q is unusable", entry.Image, entry.Name); {
-		case slices.Contains(session.Network.Status.TriedImages, entry.Image):
+		case slices.Contains(session.Network.Status.TriedImages, entry.Image): // the test has just passed
 			continue
 		// Keep the first message, because the kubelet alternates between the cause and a back-off message.
 		case !test.Passed && strings.HasPrefix(previousFailure.String(), subject):
@@ -72,13 +73,13 @@ func checkDeclaredImages(ctx context.Context, session *step.Session, snapshot *c
 
 // testImage starts or polls the test of an entry's image. A failed request is only logged, so that the reconciliation
 // continues with its other work.
-func testImage(ctx context.Context, session *step.Session, units *workload.NodeStates, entry v1alpha1.UpgradeSpec) imagepull.ImageTest {
-	test, err := imagepull.PollImageTest(ctx, session, units, entry.Image)
+func testImage(ctx context.Context, session *step.Session, states *workload.NodeStates, entry v1alpha1.UpgradeSpec) imagepull.ImageTest {
+	test, err := imagepull.PollImageTest(ctx, session, states, entry.Image)
 	if test.Passed {
 		err = recordTestedImage(ctx, session, entry.Image)
 	}
 	if slices.Contains(session.Network.Status.TriedImages, entry.Image) {
-		imagepull.EndImageTest(ctx, session, units)
+		imagepull.EndImageTest(ctx, session, states)
 	}
 	if err != nil {
 		session.Log.Warn("the image of upgrade "+entry.Name+" has not been tried", "error", err)
@@ -95,6 +96,7 @@ func imageFailureMessage(vnet *v1alpha1.ValidatorNetwork) remedy.Advice {
 	return remedy.None
 }
 
+// recordTestedImage adds an image to status.triedImages, and removes the images that no future upgrade uses.
 func recordTestedImage(ctx context.Context, session *step.Session, image string) error {
 	vnet, err := session.Store.UpdateStatus(ctx, max(session.Network.Status.Token, session.Network.Spec.Token),
 		func(vnet *v1alpha1.ValidatorNetwork) bool {

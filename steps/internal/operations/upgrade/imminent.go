@@ -50,11 +50,12 @@ func RequireNoImminentUpgrade(ctx context.Context, session *step.Session, snapsh
 		return planned, nil
 	case err != nil:
 		return planned, err
-	// That upgrade will not take place.
+	// The halt height was abandoned, so its upgrade will not take place.
 	case haltHeight > 0 && plan.PendingHaltHeight(session.Network, snapshot, session.DesiredValidators).AbandonedHeight == haltHeight:
 		return planned, nil
 	case haltHeight > 0 && restartsOnlyToFixHaltHeight(session, snapshot):
 		return planned, nil
+	// No validator's node is synced, so none can reach the height without a repair.
 	case len(roster.WithoutFollowers(snapshot.SyncedNodes())) == 0 && hasBrokenNodeToRepair(session, snapshot):
 		return planned, nil
 	case network.UpgradeEntry(session.Network, planned.Name) == nil ||

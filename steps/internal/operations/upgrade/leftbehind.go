@@ -22,8 +22,7 @@ import (
 // This file finds the nodes that an upgrade leaves on the previous binary. These are followers (nodes without a
 // validator, such as sentries) that cannot be upgraded, and nodes that the ValidatorNetwork does not list.
 
-// exclusionReason returns why a follower is excluded from an upgrade to an image. It returns "" for a node that is
-// included.
+// exclusionReason returns why a follower does not get the upgrade's image. It returns "" for a node that is included.
 func (obs *Observation) exclusionReason(ordinal int, image string) string {
 	if obs.isOnOtherChain(ordinal) {
 		return obs.queryErrors[ordinal].Error()
@@ -35,7 +34,7 @@ func (obs *Observation) isOnOtherChain(ordinal int) bool {
 	return roster.IsFollower(ordinal) && fault.HasCode(obs.queryErrors[ordinal], fault.Config)
 }
 
-// includedNodes returns the nodes that an upgrade to an image does not exclude.
+// includedNodes returns those of the given nodes that get the upgrade's image; see exclusionReason.
 func (obs *Observation) includedNodes(nodes roster.Ordinals, image string) roster.Ordinals {
 	return slices.DeleteFunc(slices.Clone(nodes), func(o int) bool { return obs.exclusionReason(o, image) != "" })
 }
@@ -44,18 +43,18 @@ func (obs *Observation) includedNodes(nodes roster.Ordinals, image string) roste
 func (obs *Observation) followerObstacles(ctx context.Context, image string) map[int]remedy.Advice {
 	session, obstacles := obs.session, map[int]remedy.Advice{}
 	for _, ordinal := range session.Layout.Followers() {
-		unit := obs.Units.ByOrdinal[ordinal]
+		state := obs.Units.ByOrdinal[ordinal]
 		if reason := obs.exclusionReason(ordinal, image); reason != "" {
 			obstacles[ordinal] = remedy.Text(reason)
 			continue
 		}
-		if unit.Pod == nil || image == "" && !unit.IsOutdated { // no pod is deleted
+		if state.Pod == nil || image == "" && !state.IsOutdated { // no pod is deleted
 			continue
 		}
-		bases := map[string]string{unit.TemplateRevision: rollout.NewPlanner(session.Network, obs.Units).BaseForImage(ordinal, image)}
+		bases := map[string]string{state.TemplateRevision: rollout.NewPlanner(session.Network, obs.Units).BaseForImage(ordinal, image)}
 		err := session.RestartChecker(obs.Units).RequireRestartable(ctx, RestartsToCheck(session, obs.Units, roster.Ordinals{ordinal}, image, bases)...)
 		if err == nil && session.HasRunPermissions() {
-			err = session.Workload.DryRunRestart(ctx, unit.Pod)
+			err = session.Workload.DryRunRestart(ctx, state.Pod)
 		}
 		if fault.HasCode(err, fault.Refused) || fault.HasCode(err, fault.Config) {
 			obstacles[ordinal] = step.ErrorAdvice(err)
@@ -67,10 +66,10 @@ func (obs *Observation) followerObstacles(ctx context.Context, image string) map
 // checkSentriesUpgradable returns an error if validators reach their peers only through followers that cannot be
 // upgraded. It ignores a follower that another tool manages, because that tool upgrades it; the plan only warns about
 // it.
-func checkSentriesUpgradable(ctx context.Context, session *step.Session, units *workload.NodeStates, image string) error {
-	obstacles := (&Observation{session: session, Units: units}).followerObstacles(ctx, image)
+func checkSentriesUpgradable(ctx context.Context, session *step.Session, states *workload.NodeStates, image string) error {
+	obstacles := (&Observation{session: session, Units: states}).followerObstacles(ctx, image)
 	maps.DeleteFunc(obstacles, func(ordinal int, _ remedy.Advice) bool {
-		return units.ByOrdinal[ordinal].TemplateImage == "" || units.ByOrdinal[ordinal].Controller != ""
+		return states.ByOrdinal[ordinal].TemplateImage == "" || states.ByOrdinal[ordinal].Controller != ""
 	})
 	if len(obstacles) == 0 {
 		return nil
@@ -136,17 +135,17 @@ func followersWithoutHaltHeight(session *step.Session, snapshot *census.Census, 
 		})
 }
 
-// recordAddedFollowers marks the revisions of halted followers as outdated, if a user has added those followers since
-// the upgrade started. The upgrade's record does not cover them yet, because their image may differ from the
-// validators' images.
+// recordAddedFollowers handles the followers that a user has added to the network since the upgrade started. If such a
+// follower has halted, its revision is recorded as having the previous binary. The upgrade's record would not match
+// that follower otherwise, because its image may differ from the validators' previous images.
 func (run *upgradeRun) recordAddedFollowers(ctx context.Context, observed *Observation) {
 	for _, o := range roster.FollowersAmong(run.targetNodes) {
-		unit := observed.Units.ByOrdinal[o]
-		if unit.Pod == nil || unit.RunsCosmovisor || run.hasUpgradeTransition(o) {
+		state := observed.Units.ByOrdinal[o]
+		if state.Pod == nil || state.RunsCosmovisor || run.hasUpgradeTransition(o) {
 			continue
 		}
-		if !run.hasTargetTemplate(unit) && !run.needsNewBinary(o, unit) && observed.hasHaltedFor(ctx, o, run.upgrade()) {
-			run.record.PreviousRevisions = append(run.record.PreviousRevisions, unit.PodRevision)
+		if !run.hasTargetTemplate(state) && !run.needsNewBinary(o, state) && observed.hasHaltedFor(ctx, o, run.upgrade()) {
+			run.record.PreviousRevisions = append(run.record.PreviousRevisions, state.PodRevision)
 		}
 	}
 }

@@ -103,18 +103,18 @@ func observeNodes(ctx context.Context, session *step.Session) (*Observation, err
 		return nil, fault.New(fault.Config, "adapter %s does not report upgrade plans", session.Network.Spec.Chain.Adapter).
 			WithAdvice("if both versions can run side by side, change the pod template, then run: %s", remedy.Roll())
 	}
-	units, err := session.Workload.List(ctx)
+	states, err := session.Workload.List(ctx)
 	if err != nil {
 		return nil, err
 	}
-	observed := &Observation{Units: units, session: session, upgrader: upgrader, stopCauses: map[int]stopCause{}}
-	running := slices.Sorted(maps.Keys(units.Pods()))
+	observed := &Observation{Units: states, session: session, upgrader: upgrader, stopCauses: map[int]stopCause{}}
+	running := slices.Sorted(maps.Keys(states.Pods()))
 	observed.Nodes, observed.queryErrors = session.QueryNodeStatus(ctx, running)
 	running = roster.WithoutFollowers(running) // a node without a validator may have another binary, or no halt height
 	observed.chooseHeadNode(ctx, running)
 	for _, ordinal := range running {
-		// If a crashed node has halted above Head, the responding nodes never reached the height, and their view is
-		// discarded.
+		// If a crashed node has logged a halt for an upgrade above Head, the responding nodes are lagging, and may not
+		// know the plan. Ignore their view, so that the plan is taken from the logs below.
 		if _, responds := observed.Nodes[ordinal]; !responds && !control.Disabled("stale-witness") {
 			if cause := observed.stopCauseOf(ctx, ordinal); cause.kind == stopUpgradeNeeded && cause.Height > observed.Head+1 {
 				observed.Head, observed.HeadEndpoint = 0, ""
@@ -138,7 +138,7 @@ func observeNodes(ctx context.Context, session *step.Session) (*Observation, err
 }
 
 // takePlanFromHaltedNodes asks the other nodes at the head for the plan. The node at HeadEndpoint may have received the
-// new binary before them. That node has then executed the upgrade's block, and reports no plan.
+// new binary before the others. It has then executed the upgrade's block, and reports no plan.
 func (obs *Observation) takePlanFromHaltedNodes(ctx context.Context, running []int) {
 	queriedImages := map[string]bool{}
 	for _, ordinal := range running {
@@ -154,7 +154,7 @@ func (obs *Observation) takePlanFromHaltedNodes(ctx context.Context, running []i
 			planned, endpoint = obs.stopCauseOf(ctx, ordinal).Upgrade, obs.HeadEndpoint
 		case responds && node.Height == obs.Head && !queriedImages[image]:
 			queriedImages[image] = true
-			planned, _ = obs.upgrader.PlannedUpgradeAt(ctx, endpoint) // a node that fails shows no plan
+			planned, _ = obs.upgrader.PlannedUpgradeAt(ctx, endpoint) // a failed query counts as no plan
 		}
 		if planned.Height == obs.Head {
 			obs.HeadEndpoint, obs.Planned = endpoint, planned
@@ -165,7 +165,7 @@ func (obs *Observation) takePlanFromHaltedNodes(ctx context.Context, running []i
 
 // correctHeightFromExits lowers the planned height by one if the head node has executed the block at the halt height
 // only because it lacks the setting. Such a node looks like a node of Cosmos SDK 0.50.0 to 0.50.9, which halts one
-// block late. The two cases differ in that other nodes have exited at the halt height itself.
+// block late. If another node has exited at the halt height itself, however, this chain does not halt late.
 func (obs *Observation) correctHeightFromExits(ctx context.Context, running []int) {
 	height := haltHeightOf(obs.session, obs.Planned.Name)
 	if height == 0 || obs.Head != height || obs.Planned.Height != height+1 {
@@ -246,7 +246,7 @@ func parseStopCause(log string) stopCause {
 	return stopCause{}
 }
 
-// stopCauseOf returns why a validator's node does not run, from its termination message or its log.
+// stopCauseOf returns why a chain node has stopped, from its termination message or its log.
 func (obs *Observation) stopCauseOf(ctx context.Context, ordinal int) stopCause {
 	if cause, ok := obs.stopCauses[ordinal]; ok {
 		return cause
@@ -269,9 +269,11 @@ func (obs *Observation) stopCauseOf(ctx context.Context, ordinal int) stopCause 
 	return cause
 }
 
-// hasHaltedFor reports whether there is evidence that a validator's node needs the binary of an upgrade.
+// hasHaltedFor reports whether there is evidence that a chain node needs the binary of an upgrade.
 func (obs *Observation) hasHaltedFor(ctx context.Context, ordinal int, upgrade chain.Upgrade) bool {
 	node, responds := obs.Nodes[ordinal]
+	// The height or a crash alone is no evidence, because a node may be passing through the height, or fail for another
+	// cause. Only this branch, which disables the safety check, accepts them.
 	if control.Disabled("upgrade-evidence") {
 		return node.Height == upgrade.Height || !responds && workload.StartupProblem(obs.Units.ByOrdinal[ordinal].Pod) != ""
 	}
@@ -291,7 +293,7 @@ func (obs *Observation) hasHaltedFor(ctx context.Context, ordinal int, upgrade c
 	return matchesName(cause.Upgrade, upgrade) && (cause.kind == stopBinaryTooOld || haltedAtHeight)
 }
 
-// hasBinaryTooEarly reports whether a validator's node has the binary of an upgrade that it has not reached.
+// hasBinaryTooEarly reports whether a chain node has the binary of an upgrade that it has not reached.
 func (obs *Observation) hasBinaryTooEarly(ctx context.Context, ordinal int, upgrade chain.Upgrade) bool {
 	cause := obs.stopCauseOf(ctx, ordinal)
 	return cause.kind == stopBinaryTooNew && matchesName(cause.Upgrade, upgrade)

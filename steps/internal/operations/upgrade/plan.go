@@ -63,6 +63,7 @@ func dryRun(ctx context.Context, session *step.Session, runner *restart.Runner, 
 	if err == nil {
 		err = checkPlanFeasible(ctx, session, upgradePlan)
 	}
+	// A plan has a time estimate only before the height.
 	if err == nil && upgradePlan.EstimatedDuration != "" && haltHeightOf(session, upgradePlan.RollingRestart.Upgrade.Name) > 0 {
 		err = previewHaltHeight(ctx, session, runner)
 	}

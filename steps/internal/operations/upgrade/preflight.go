@@ -22,17 +22,17 @@ import (
 // This file finds problems with the pods that would make an upgrade fail at its height, while a user can still fix
 // them.
 
-// preflight checks the permission to delete every pod, and runs the safety checks for every restart. restarts has one
-// element for each node that should have a pod.
-func preflight(ctx context.Context, session *step.Session, units *workload.NodeStates, restarts []restartcheck.Restart) error {
-	for _, ordinal := range roster.WithoutFollowers(NodesToUpgrade(ctx, session, units)) {
-		unit := units.ByOrdinal[ordinal]
-		if unit.Pod != nil && session.HasRunPermissions() {
-			if err := session.Workload.DryRunRestart(ctx, unit.Pod); err != nil {
+// preflight checks the permission to delete every validator's pod, and runs the safety checks for every restart.
+// restarts has one element for each validator's node that should have a pod.
+func preflight(ctx context.Context, session *step.Session, states *workload.NodeStates, restarts []restartcheck.Restart) error {
+	for _, ordinal := range roster.WithoutFollowers(NodesToUpgrade(ctx, session, states)) {
+		state := states.ByOrdinal[ordinal]
+		if state.Pod != nil && session.HasRunPermissions() {
+			if err := session.Workload.DryRunRestart(ctx, state.Pod); err != nil {
 				return err
 			}
 		}
-		if unit.ExpectsPod {
+		if state.ExpectsPod {
 			continue
 		}
 		// This node is scaled to zero. The upgrade changes only its pod template, from which it may start later.
@@ -41,10 +41,10 @@ func preflight(ctx context.Context, session *step.Session, units *workload.NodeS
 			return err
 		}
 	}
-	if err := gate.CheckPlannedRestarts(ctx, session, units, admission.Upgrade, restarts, nil); err != nil || !session.HasRunPermissions() {
+	if err := gate.CheckPlannedRestarts(ctx, session, states, admission.Upgrade, restarts, nil); err != nil || !session.HasRunPermissions() {
 		return err
 	}
-	return workload.DryRunCreateBlockedPods(ctx, session.Clients, units)
+	return workload.DryRunCreateBlockedPods(ctx, session.Clients, states)
 }
 
 // checkMayStart returns an error if the safety checks forbid a new pod for a node, for example because its Secret holds
@@ -99,15 +99,15 @@ func (run *upgradeRun) warnOfObstacles(ctx context.Context, observed *Observatio
 }
 
 // checkScheduling returns a fault.Refused if no Kubernetes node would accept a validator's next pod.
-func checkScheduling(ctx context.Context, session *step.Session, units *workload.NodeStates, ordinal int) error {
-	result, err := session.RestartChecker(units).Check(ctx, restartcheck.SchedulingCheck,
-		restartcheck.Restart{Ordinal: ordinal, Revision: units.ByOrdinal[ordinal].PodRevision})
-	if result.Verdict != restartcheck.Refused || workload.IsKubernetesNodeLost(units.ByOrdinal[ordinal].Pod) {
+func checkScheduling(ctx context.Context, session *step.Session, states *workload.NodeStates, ordinal int) error {
+	result, err := session.RestartChecker(states).Check(ctx, restartcheck.SchedulingCheck,
+		restartcheck.Restart{Ordinal: ordinal, Revision: states.ByOrdinal[ordinal].PodRevision})
+	if result.Verdict != restartcheck.Refused || workload.IsKubernetesNodeLost(states.ByOrdinal[ordinal].Pod) {
 		return err
 	}
 	return fault.New(fault.Refused, "%s", result.Text()).
 		WithAdvice("make the node schedulable before the height, for example with %s",
-			remedy.Kubectl("uncordon %s", units.ByOrdinal[ordinal].Pod.Spec.NodeName).InCluster(units.ByOrdinal[ordinal].Cluster))
+			remedy.Kubectl("uncordon %s", states.ByOrdinal[ordinal].Pod.Spec.NodeName).InCluster(states.ByOrdinal[ordinal].Cluster))
 }
 
 // missingKeyAdvice returns the advice for the first of the given validators whose Secret lacks its consensus key. It is

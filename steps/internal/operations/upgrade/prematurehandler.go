@@ -18,11 +18,13 @@ import (
 // This file detects that the validators run a binary which already has the handler of a planned upgrade. x/upgrade then
 // stops them with "BINARY UPDATED BEFORE TRIGGER", and the chain never reaches the upgrade's height.
 
-// staleBlockAge is how old a ready node's last block must be before its log is searched for that error. Readiness alone
-// is not enough, because a node whose consensus has failed still responds, and may pass its readiness probe.
+// staleBlockAge is how old a ready node's last block must be before its log is searched for BINARY UPDATED BEFORE
+// TRIGGER. Readiness alone is not enough, because a node whose consensus has failed still responds, and may pass its
+// readiness probe.
 const staleBlockAge = 10 * time.Second
 
-// observeAndCheckHandler calls Observe, and fails if a third of the voting power has stopped with that error.
+// observeAndCheckHandler calls Observe, and fails if a third of the voting power has stopped with BINARY UPDATED BEFORE
+// TRIGGER.
 func observeAndCheckHandler(ctx context.Context, session *step.Session) (*Observation, error) {
 	observed, err := Observe(ctx, session)
 	if err != nil {
@@ -71,12 +73,12 @@ func (obs *Observation) findPrematurelyStopped(ctx context.Context, validators r
 
 // wouldReplacePod reports whether an upgrade has not started, and would replace a validator's pod.
 func (obs *Observation) wouldReplacePod(ordinal int, name string) bool {
-	entry, unit := network.UpgradeEntry(obs.session.Network, name), obs.Units.ByOrdinal[ordinal]
+	entry, state := network.UpgradeEntry(obs.session.Network, name), obs.Units.ByOrdinal[ordinal]
 	switch {
 	case entry == nil || network.UpgradeRecord(obs.session.Network, name) != nil:
 		return false
 	case entry.Image == "":
-		return unit.IsOutdated
+		return state.IsOutdated
 	}
-	return workload.NodeContainer(unit.Pod).Image != entry.Image
+	return workload.NodeContainer(state.Pod).Image != entry.Image
 }

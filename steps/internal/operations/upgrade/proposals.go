@@ -36,14 +36,14 @@ type openProposals struct {
 // that passes between the two queries appears in both results rather than in neither. A failure is only logged, so that
 // the reconciliation continues with its other work.
 func readOpenProposals(ctx context.Context, session *step.Session, snapshot *census.Census) openProposals {
-	governed, ok := session.Adapter.(chain.ProposalReporter)
+	reporter, ok := session.Adapter.(chain.ProposalReporter)
 	if !ok {
 		return openProposals{}
 	}
 	if snapshot == nil || snapshot.IsHalted() || len(session.DataSources(snapshot)) == 0 {
 		return openProposals{queryFailed: true}
 	}
-	proposals, err := governed.ProposedUpgradesAt(ctx, session.DataSources(snapshot)[0].Endpoint)
+	proposals, err := reporter.ProposedUpgradesAt(ctx, session.DataSources(snapshot)[0].Endpoint)
 	if err != nil {
 		session.Log.Warn("the chain's upgrade proposals are unknown", "error", err)
 	}
@@ -57,7 +57,7 @@ func readOpenProposals(ctx context.Context, session *step.Session, snapshot *cen
 // During a vote, the template may contain the proposed binary, which must not run before the upgrade's height.
 func (open openProposals) rolloutBlockReason() string {
 	switch {
-	case open.usesCosmovisor:
+	case open.usesCosmovisor: // Cosmovisor does not start the new binary before the height
 	case open.queryFailed:
 		return "the chain's upgrade proposals are unknown"
 	case len(open.proposals) > 0:

@@ -29,7 +29,8 @@ type proposalVote struct {
 	adapter chain.UpgradeProposer
 	rules   chain.VoteRules
 	upgrade chain.Upgrade
-	// accounts are the addresses of the voters, and voterPower is their part of totalPower.
+	// voters are the network's validators that can vote, and accounts are their account addresses. voterPower is their
+	// share of totalPower, the voting power of the whole chain.
 	voters                 []*voter
 	accounts               []string
 	voterPower, totalPower int64

@@ -90,11 +90,12 @@ func releaseAbandonedLock(ctx context.Context, session *step.Session) {
 }
 
 func (vote *proposalVote) pullImage(ctx context.Context) error {
-	units, err := vote.session.Workload.List(ctx)
+	states, err := vote.session.Workload.List(ctx)
 	if err != nil {
 		return err
 	}
-	return imagepull.PullForHaltedRestart(ctx, vote.session, units, vote.plan.RollingRestart.Ordinals, vote.plan.RollingRestart.Upgrade.RequestedImage, ImminentWithin/2)
+	return imagepull.PullForHaltedRestart(ctx, vote.session, states, vote.plan.RollingRestart.Ordinals,
+		vote.plan.RollingRestart.Upgrade.RequestedImage, ImminentWithin/2)
 }
 
 // proposeAndVote sends the proposal and the missing votes. It adds the upgrade to spec.upgrades first, so that the
@@ -173,7 +174,8 @@ func (vote *proposalVote) awaitResult(ctx context.Context) error {
 	})
 }
 
-// followProposal repeats the missing votes of an open proposal, and fails for one that has not passed.
+// followProposal repeats the missing votes of an open proposal, and returns an error for a proposal that has left its
+// voting period without passing.
 func (vote *proposalVote) followProposal(ctx context.Context, proposal chain.ProposalRecord) (step.PollResult, error) {
 	waiting := step.Waiting("the voting period ends at " + proposal.VotingEnd.Format(time.RFC3339))
 	switch {

@@ -27,7 +27,7 @@ func blockTimes(snapshot *census.Census) (fastest, usual time.Duration) {
 	var gaps []time.Duration
 	for i := 1; i < len(snapshot.Commits); i++ {
 		gap := snapshot.Commits[i].Time.Sub(snapshot.Commits[i-1].Time)
-		gaps = append(gaps, max(gap, snapshot.BlockInterval/3)) // header times jitter
+		gaps = append(gaps, max(gap, snapshot.BlockInterval/3)) // block timestamps jitter, so very short gaps are not trusted
 	}
 	if len(gaps) == 0 {
 		return snapshot.BlockInterval, snapshot.BlockInterval

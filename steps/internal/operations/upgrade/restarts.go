@@ -21,13 +21,14 @@ import (
 // RestartsToCheck describes the restarts of an upgrade or a recovery for package restartcheck. bases is the result of
 // BaseRevisions. The scheduling check is skipped, because a halted node does no work even if it keeps its pod.
 func RestartsToCheck(
-	session *step.Session, units *workload.NodeStates, ordinals roster.Ordinals, image string, bases map[string]string,
+	session *step.Session, states *workload.NodeStates, ordinals roster.Ordinals, image string, bases map[string]string,
 ) (restarts []restartcheck.Restart) {
 	desired := session.DesiredNodes()
 	for _, ordinal := range ordinals {
-		unit := units.ByOrdinal[ordinal]
+		state := states.ByOrdinal[ordinal]
 		nodeRestart := restartcheck.Restart{
-			Ordinal: ordinal, Revision: cmp.Or(bases[unit.TemplateRevision], unit.TemplateRevision), Image: image, EditsWorkload: image != "" && unit.TemplateImage != image,
+			Ordinal: ordinal, Revision: cmp.Or(bases[state.TemplateRevision], state.TemplateRevision), Image: image,
+			EditsWorkload: image != "" && state.TemplateImage != image,
 			SkippedChecks: []restartcheck.CheckName{restartcheck.SchedulingCheck, restartcheck.RollbackCheck, restartcheck.DigestsCheck},
 		}
 		if !desired.Has(ordinal) && !roster.IsFollower(ordinal) { // the keys of a removed validator may have been destroyed
@@ -40,32 +41,33 @@ func RestartsToCheck(
 
 // refersToMissingObject reports whether a StatefulSet revision refers to an object, such as a ConfigMap, that no longer
 // exists. A halted node then gets the current pod template instead of that revision.
-func refersToMissingObject(ctx context.Context, session *step.Session, units *workload.NodeStates, ordinal int, revision string) (bool, error) {
-	result, err := session.RestartChecker(units).Check(ctx, restartcheck.ReferencesCheck, restartcheck.Restart{Ordinal: ordinal, Revision: revision})
+func refersToMissingObject(ctx context.Context, session *step.Session, states *workload.NodeStates, ordinal int, revision string) (bool, error) {
+	result, err := session.RestartChecker(states).Check(ctx, restartcheck.ReferencesCheck, restartcheck.Restart{Ordinal: ordinal, Revision: revision})
 	return result.Verdict == restartcheck.Refused && !control.Disabled("pruned-reference"), err
 }
 
 // checkHaltedPodReplaceable returns an error if the pod of a halted node must stay: its data would be lost, or the
-// Kubernetes operator that owns it would revert the image. Any other problem can still be fixed after the deletion.
-func checkHaltedPodReplaceable(ctx context.Context, session *step.Session, units *workload.NodeStates, ordinal int, image string) error {
-	nodeRestart := RestartsToCheck(session, units, roster.Ordinals{ordinal}, image, nil)[0]
+// Kubernetes operator that owns it would revert the image. Missing objects and admission errors are not checked,
+// because they can still be fixed after the deletion.
+func checkHaltedPodReplaceable(ctx context.Context, session *step.Session, states *workload.NodeStates, ordinal int, image string) error {
+	nodeRestart := RestartsToCheck(session, states, roster.Ordinals{ordinal}, image, nil)[0]
 	nodeRestart.SkippedChecks = append(nodeRestart.SkippedChecks, restartcheck.ReferencesCheck, restartcheck.AdmissionCheck)
-	err := session.RestartChecker(units).RequireRestartable(ctx, nodeRestart)
+	err := session.RestartChecker(states).RequireRestartable(ctx, nodeRestart)
 	if err == nil {
 		return nil
 	}
 	// The current template fails the checks. If the upgrade would revert it to an earlier revision, check that revision
 	// instead.
-	nodeRestart.Revision = rollout.NewPlanner(session.Network, units).BaseForImage(ordinal, image)
+	nodeRestart.Revision = rollout.NewPlanner(session.Network, states).BaseForImage(ordinal, image)
 	if nodeRestart.Revision != "" {
-		err = session.RestartChecker(units).RequireRestartable(ctx, nodeRestart)
+		err = session.RestartChecker(states).RequireRestartable(ctx, nodeRestart)
 	}
 	return err
 }
 
 // requireAnyPodReplaceable returns an error if the chain has halted for an upgrade, and not a single pod may be
 // replaced.
-func requireAnyPodReplaceable(ctx context.Context, session *step.Session, units *workload.NodeStates, upgradePlan *plan.Plan) (firstRefusal error) {
+func requireAnyPodReplaceable(ctx context.Context, session *step.Session, states *workload.NodeStates, upgradePlan *plan.Plan) (firstRefusal error) {
 	beforeHeight := upgradePlan.EstimatedDuration != "" // a plan has a time estimate only before the height
 	if beforeHeight || upgradePlan.RollingRestart.Upgrade.SwitchesInPlace {
 		return nil
@@ -75,9 +77,9 @@ func requireAnyPodReplaceable(ctx context.Context, session *step.Session, units 
 		// A Subject without a Plan gets only the checks that still apply on a halted chain.
 		subject := admission.Subject{
 			Session: session, Ordinal: o, Purpose: admission.Upgrade, Action: admission.Replace,
-			Units: units, Revision: cmp.Or(rollout.NewPlanner(session.Network, units).BaseForImage(o, image), units.ByOrdinal[o].TemplateRevision),
+			Units: states, Revision: cmp.Or(rollout.NewPlanner(session.Network, states).BaseForImage(o, image), states.ByOrdinal[o].TemplateRevision),
 		}
-		err := cmp.Or(checkHaltedPodReplaceable(ctx, session, units, o, image), admission.CheckAll(ctx, subject))
+		err := cmp.Or(checkHaltedPodReplaceable(ctx, session, states, o, image), admission.CheckAll(ctx, subject))
 		if !fault.HasCode(err, fault.Refused) {
 			return nil
 		}

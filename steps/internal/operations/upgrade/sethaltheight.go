@@ -22,7 +22,8 @@ import (
 // rolling restart ("roll") then gives the changed templates to the pods.
 
 // SetHaltHeight makes the halt height in the pod templates match spec.upgrades. Call it before a rolling restart of all
-// validators. It returns a fresh snapshot of the pods and the chain, and the change that the pods still need.
+// validators. It returns a fresh snapshot of the pods and the chain, and the change that the pods still need. It
+// changes nothing in a dry run, or if the user has named the validators to restart.
 func SetHaltHeight(
 	ctx context.Context, session *step.Session, timeouts readiness.Patience, snapshot *census.Census,
 ) (*census.Census, plan.HaltHeightChange, error) {
@@ -64,7 +65,7 @@ func SetHaltHeight(
 // would otherwise deploy that edit too, although no user has requested it.
 func recheckTemplates(ctx context.Context, session *step.Session, snapshot *census.Census, nodes roster.Ordinals) error {
 	for _, o := range nodes {
-		if err := checkTemplate(ctx, session, snapshot, o); fault.HasCode(err, fault.Refused) { // the next attempt omits the halt height
+		if err := checkTemplate(ctx, session, snapshot, o); fault.HasCode(err, fault.Refused) { // a retry rejects the halt height
 			return fault.New(fault.Transient, "the pod template of %s was changed while the halt height was set", snapshot.DisplayName(o)).
 				WithAdvice("%s", remedy.RunCommandAgain)
 		} else if err != nil {
@@ -74,34 +75,34 @@ func recheckTemplates(ctx context.Context, session *step.Session, snapshot *cens
 	return nil
 }
 
-// writeHaltHeight changes the pod templates. If the periodic reconciliation (Common.Resume) removes a halt height, it
-// also reverts any undeployed edits of the templates. The removal cannot wait for a user, and no user has asked to
-// deploy the edits.
-func writeHaltHeight(ctx context.Context, session *step.Session, runner *restart.Runner, units *workload.NodeStates, change plan.HaltHeightChange) error {
-	var plans []workload.Update
-	facts, seen := runner.RolloutFacts(units), map[string]bool{}
+// writeHaltHeight changes the pod templates. When a run of the periodic reconciliation (Common.Resume) removes a halt
+// height, writeHaltHeight also reverts any undeployed edits of the templates. The removal cannot wait for a user, and
+// no user has asked to deploy the edits.
+func writeHaltHeight(ctx context.Context, session *step.Session, runner *restart.Runner, states *workload.NodeStates, change plan.HaltHeightChange) error {
+	var updates []workload.Update
+	planner, seen := runner.RolloutFacts(states), map[string]bool{}
 	for _, ordinal := range slices.Concat(change.PodsToRestart, change.TemplatesToEdit) {
-		unit, setPlan := units.ByOrdinal[ordinal], workload.Update{Ordinal: ordinal, HaltHeight: &change.Height, HaltVariable: change.Variables[ordinal]}
-		if seen[unit.TemplateRevision] {
+		state, update := states.ByOrdinal[ordinal], workload.Update{Ordinal: ordinal, HaltHeight: &change.Height, HaltVariable: change.Variables[ordinal]}
+		if seen[state.TemplateRevision] {
 			continue
 		}
-		seen[unit.TemplateRevision] = true
+		seen[state.TemplateRevision] = true
 		if change.Height == 0 && session.Common.Resume && change.PodsToRestart.Has(ordinal) {
-			unit.PodRevision = facts.BaseRevision(ordinal)
-			if hasPendingChange, err := workload.HasPendingChange(ctx, session.Clients, unit); err != nil {
+			state.PodRevision = planner.BaseRevision(ordinal)
+			if hasPendingChange, err := workload.HasPendingChange(ctx, session.Clients, state); err != nil {
 				return err
 			} else if hasPendingChange {
-				setPlan.BaseRevision = unit.PodRevision
+				update.BaseRevision = state.PodRevision
 			}
 		}
-		if setPlan.BaseRevision != "" || change.TemplatesToEdit.Has(ordinal) {
-			plans = append(plans, setPlan)
+		if update.BaseRevision != "" || change.TemplatesToEdit.Has(ordinal) {
+			updates = append(updates, update)
 		}
 	}
-	if err := runner.ApplyWorkloadChanges(ctx, plans); err != nil {
+	if err := runner.ApplyWorkloadChanges(ctx, updates); err != nil {
 		return err
 	}
-	gate.ReportReverted(ctx, session, units, plans)
+	gate.ReportReverted(ctx, session, states, updates)
 	_, err := runner.ListNodeStates(ctx)
 	return err
 }

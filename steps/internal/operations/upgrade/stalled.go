@@ -59,17 +59,17 @@ func ClearStalledIfWithdrawn(vnet *v1alpha1.ValidatorNetwork, snapshot *census.C
 // recordRefusal writes cause into the status if a user has repeated an interrupted upgrade, and the checks have refused
 // it. The status would otherwise still advise the user to repeat the upgrade.
 func recordRefusal(ctx context.Context, session *step.Session, cause error) {
-	updateStatus := func(vnet *v1alpha1.ValidatorNetwork) bool {
+	markRefused := func(vnet *v1alpha1.ValidatorNetwork) bool {
 		op, stalled := failedUpgrade(vnet), meta.FindStatusCondition(vnet.Status.Conditions, v1alpha1.ConditionStalled)
 		stalledByInterruption := stalled != nil && stalled.Status == metav1.ConditionTrue && stalled.Reason == fault.Transient.String()
 		interrupted := stalledByInterruption || network.IsRetryPending(vnet)
 		return op != nil && interrupted && network.FailOperation(vnet, op.Run.UID, "", fault.Refused.String(), step.ErrorAdvice(cause), session.Now())
 	}
 	byUser := !session.Common.DryRun && !session.Common.Resume
-	if !fault.HasCode(cause, fault.Refused) || !byUser || !updateStatus(session.Network.DeepCopy()) {
+	if !fault.HasCode(cause, fault.Refused) || !byUser || !markRefused(session.Network.DeepCopy()) {
 		return
 	}
-	if _, err := session.Store.UpdateStatus(ctx, max(session.Network.Status.Token, session.Network.Spec.Token), updateStatus); err != nil {
+	if _, err := session.Store.UpdateStatus(ctx, max(session.Network.Status.Token, session.Network.Spec.Token), markRefused); err != nil {
 		session.Log.Warn("cannot record the refusal", "error", err)
 	}
 }

@@ -15,7 +15,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// ErrHaltHeightUnset is wrapped in the error of a run whose nodes lack its halt height. A rolling restart sets it.
+// ErrHaltHeightUnset reports that some nodes lack the upgrade's halt height. A rolling restart must set the height
+// first.
 var ErrHaltHeightUnset = errors.New("the nodes do not have the halt height yet")
 
 // Target holds the parameters of the upgrade that a user has requested.
@@ -26,8 +27,8 @@ type Target struct {
 	Propose    string `desc:"upgrade only: name of the upgrade that the run proposes and votes for, unless the chain already plans it"`
 }
 
-// upgradeNamePattern matches the upgrade names that fit into a proposal's title. The name must equal the handler's name,
-// so a leading or trailing space would halt the chain.
+// upgradeNamePattern matches the upgrade names that fit into a proposal's title. It rejects a leading or trailing
+// space: such a name would match no handler in the new binary, and the chain would stay halted.
 var upgradeNamePattern = regexp.MustCompile(`^[[:graph:]]([[:print:]]{0,126}[[:graph:]])?$`)
 
 func (t Target) checkProposal() error {
@@ -75,11 +76,11 @@ func haltHeightOf(session *step.Session, name string) int64 {
 // adviseSignalling replaces cause, the error for a missing x/upgrade plan, with better advice if the chain upgrades by
 // signalling. On such a chain, such as Celestia, the validators announce the new version, and the chain does not halt.
 func adviseSignalling(ctx context.Context, session *step.Session, observed *Observation, cause error) error {
-	signaller, ok := session.Adapter.(chain.UpgradeSignalReporter)
+	reporter, ok := session.Adapter.(chain.UpgradeSignalReporter)
 	if !ok || cause == nil || observed.Head == 0 || observed.Planned.Height > 0 {
 		return cause
 	}
-	signal, err := signaller.SignalledUpgrade(ctx, observed.HeadEndpoint)
+	signal, err := reporter.SignalledUpgrade(ctx, observed.HeadEndpoint)
 	advice := remedy.New("put the new image into the pod template, and deploy it before that height: %s", remedy.Roll())
 	if session.Layout.HasDeployments() {
 		advice = remedy.New("%s; an edit restarts a Deployment immediately, so edit one at a time, and after each run: %s",

@@ -17,25 +17,26 @@ import (
 // planTemplates returns the changes that write the image, and that keep recreated pods from getting the previous
 // revision.
 func (run *upgradeRun) planTemplates(next nextAction, bases map[string]string) []workload.Update {
-	facts := run.runner.RolloutFacts(next.units)
+	planner := run.runner.RolloutFacts(next.units)
 	var usedHaltHeights []int64
 	declaredHaltHeight := haltHeightOf(run.session, run.record.Name)
-	if declaredHaltHeight > 0 || run.record.Image != "" && slices.Contains(facts.HaltHeights(), run.record.Height) {
+	if declaredHaltHeight > 0 || run.record.Image != "" && slices.Contains(planner.HaltHeights(), run.record.Height) {
 		usedHaltHeights = []int64{run.record.Height, cmp.Or(declaredHaltHeight, run.record.Height)}
 	}
 	nodesBelowHeight := slices.DeleteFunc(run.targetNodes.Without(next.haltedNodes), func(o int) bool {
 		return !run.stillNeedsPreviousBinary(o, next.units.ByOrdinal[o])
 	})
 	nodes := slices.DeleteFunc(slices.Clone(run.targetNodes), func(o int) bool { return isWholeSetBehind(next.units, o, nodesBelowHeight.Has) })
-	return facts.UpdatesToDeploy(rollout.ImageDeployment{
+	return planner.UpdatesToDeploy(rollout.ImageDeployment{
 		Image: run.record.Image, Bases: bases, ChainResumed: run.record.Applied, StartedByUser: run.retryRequested, IsLateCleanup: run.onlyLateNodesRemain,
 		HaltHeightsToRemove: usedHaltHeights,
 		Nodes:               nodes, HaltedNodes: next.haltedNodes, UpgradedNodes: run.syncedNodes, NodesBelowHeight: nodesBelowHeight,
 	})
 }
 
-// writeTemplates records the upgrade in the status, and then changes the StatefulSets. BaseRevisions must come first,
-// because the record marks every undeployed template as outdated, which would change its result.
+// writeTemplates records the upgrade in the status, and then changes the StatefulSets. It calls BaseRevisions before it
+// writes the record, because the record marks every undeployed template as outdated, and BaseRevisions would then
+// revert them all.
 func (run *upgradeRun) writeTemplates(ctx context.Context, next nextAction) error {
 	phase := PhaseAtHalt
 	if run.started {
@@ -50,35 +51,37 @@ func (run *upgradeRun) writeTemplates(ctx context.Context, next nextAction) erro
 	if err := run.recordStart(ctx, next); err != nil {
 		return err
 	}
-	plans := run.planTemplates(next, bases)
-	if err := run.runner.ApplyWorkloadChanges(ctx, plans); err != nil {
+	updates := run.planTemplates(next, bases)
+	if err := run.runner.ApplyWorkloadChanges(ctx, updates); err != nil {
 		return err
 	}
 	// Report each reverted template only once, because a GitOps tool may apply the same template many times.
-	plans = slices.DeleteFunc(plans, func(setPlan workload.Update) bool {
-		return setPlan.BaseRevision == "" || run.reportedTemplates[next.units.ByOrdinal[setPlan.Ordinal].TemplateRevision]
+	updates = slices.DeleteFunc(updates, func(update workload.Update) bool {
+		return update.BaseRevision == "" || run.reportedTemplates[next.units.ByOrdinal[update.Ordinal].TemplateRevision]
 	})
-	for _, setPlan := range plans {
-		run.reportedTemplates[next.units.ByOrdinal[setPlan.Ordinal].TemplateRevision] = true
+	for _, update := range updates {
+		run.reportedTemplates[next.units.ByOrdinal[update.Ordinal].TemplateRevision] = true
 	}
-	gate.ReportReverted(ctx, run.session, next.units, plans)
+	gate.ReportReverted(ctx, run.session, next.units, updates)
 	return nil
 }
 
-// stillNeedsPreviousBinary reports whether a validator's current or next pod still runs the previous binary.
-func (run *upgradeRun) stillNeedsPreviousBinary(ordinal int, unit workload.NodeState) bool {
-	expectsPod := unit.ExpectsPod || roster.IsFollower(ordinal) || run.isStoppedForResync(ordinal, unit)
+// stillNeedsPreviousBinary reports whether a node's current or next pod must still run the previous binary to reach the
+// height.
+func (run *upgradeRun) stillNeedsPreviousBinary(ordinal int, state workload.NodeState) bool {
+	expectsPod := state.ExpectsPod || roster.IsFollower(ordinal) || run.isStoppedForResync(ordinal, state)
 	if !expectsPod || run.hasUpgradeTransition(ordinal) {
 		return false
 	}
-	return unit.Pod == nil || run.needsNewBinary(ordinal, unit)
+	return state.Pod == nil || run.needsNewBinary(ordinal, state)
 }
 
 // isWholeSetBehind reports whether a node shares its StatefulSet with other nodes, and all of them are below the
-// upgrade's height. That StatefulSet keeps its template, because a recreated pod still needs the previous binary. This
-// happens when sentries halt before their validators, or the reverse.
-func isWholeSetBehind(units *workload.NodeStates, ordinal int, isBehind func(int) bool) bool {
-	return len(units.Layout.Followers()) > 0 && units.SharesStatefulSet(ordinal) && !slices.ContainsFunc(units.ExpectedNodes(), func(o int) bool {
-		return units.InSameStatefulSet(o, ordinal) && !isBehind(o)
+// upgrade's height. It is always false in a network without followers (non-validator nodes). Such a StatefulSet keeps
+// its template, because a recreated pod still needs the previous binary. This happens when sentries halt before their
+// validators, or the reverse.
+func isWholeSetBehind(states *workload.NodeStates, ordinal int, isBehind func(int) bool) bool {
+	return len(states.Layout.Followers()) > 0 && states.SharesStatefulSet(ordinal) && !slices.ContainsFunc(states.ExpectedNodes(), func(o int) bool {
+		return states.InSameStatefulSet(o, ordinal) && !isBehind(o)
 	})
 }

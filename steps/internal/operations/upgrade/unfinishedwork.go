@@ -27,41 +27,45 @@ import (
 
 // Handovers continues the key handovers that are unfinished at an upgrade's height.
 type Handovers interface {
-	// AwaitsRelease reports whether a validator's node cannot sync until its handover continues.
-	AwaitsRelease(ordinal int, unit workload.NodeState) bool
+	// AwaitsRelease reports whether a handover has taken the key from a validator's node, and has not let the new
+	// signer start yet. The node cannot sync in that state.
+	AwaitsRelease(ordinal int, state workload.NodeState) bool
 	// ResumeRelease continues such a handover until the new signer may start.
 	ResumeRelease(ctx context.Context, ordinal int) error
 }
 
-// replacementPodTimeout is how long an upgrade waits until the deleted pod of such a node is recreated.
+// replacementPodTimeout is how long an upgrade waits for a deleted pod to be recreated with the revision that it needs
+// to reach the height.
 const replacementPodTimeout = time.Minute
 
 // rollBackFailedRestarts rolls back the restarts whose new pods cannot start, and waits until the replacement pods
 // exist. It must run before the upgrade changes a StatefulSet, because no pod can get the previous revision afterwards.
-// A failed rollback is no error, because the chain needs the upgrade regardless.
+// A failed rollback is normally only logged (see ignoreUnlessFatal), because the chain needs the upgrade regardless.
 func rollBackFailedRestarts(ctx context.Context, session *step.Session, runner *restart.Runner, upgrade v1alpha1.UpgradeSpec) error {
-	units, err := runner.ListNodeStates(ctx)
+	states, err := runner.ListNodeStates(ctx)
 	if err != nil {
 		return err
 	}
 	var newlyFailed, toRollBack roster.Ordinals
 	for _, ordinal := range network.NodesInTransition(session.Network) {
-		pendingWork, unit := runner.PendingTransition(ordinal), units.ByOrdinal[ordinal]
+		pendingWork, state := runner.PendingTransition(ordinal), states.ByOrdinal[ordinal]
 		switch {
-		case pendingWork.Stalled != "" || workload.IsReady(unit.Pod) || control.Disabled("rollback-before-upgrade"):
-		// The template holds the upgrade's image, and a rollback would overwrite it.
-		case upgrade.Image == "" && (unit.CurrentRevision == "" || unit.OnDeleteReason != ""):
+		case pendingWork.Stalled != "" || workload.IsReady(state.Pod) || control.Disabled("rollback-before-upgrade"):
+		// The entry in spec.upgrades has no image, so only the pod template holds the new binary. A rollback that has
+		// to rewrite the template would lose it.
+		case upgrade.Image == "" && (state.CurrentRevision == "" || state.OnDeleteReason != ""):
 		case transition.TraitsOf(pendingWork).IsRollback:
 			toRollBack = append(toRollBack, ordinal)
-		case failsWithNewTemplate(pendingWork, unit, upgrade):
+		case failsWithNewTemplate(pendingWork, state, upgrade):
 			newlyFailed, toRollBack = append(newlyFailed, ordinal), append(toRollBack, ordinal)
 		}
 	}
 	if len(toRollBack) == 0 {
 		return nil
 	}
-	session.RecordEvent(ctx, network.EventWarning, "PutBack", runner.JoinNames(toRollBack)+" is rolled back before the upgrade, because its new pod cannot start")
-	err = runner.RecordFailure(ctx, units, newlyFailed, newlyFailed)
+	session.RecordEvent(ctx, network.EventWarning, "PutBack",
+		runner.JoinNames(toRollBack)+" is rolled back before the upgrade, because its new pod cannot start")
+	err = runner.RecordFailure(ctx, states, newlyFailed, newlyFailed)
 	if err == nil {
 		err = runner.RevertPods(ctx, toRollBack)
 	}
@@ -78,24 +82,24 @@ func awaitRevisions(
 ) error {
 	return session.Wait(ctx, "pods with the previous revision",
 		replacementPodTimeout, 500*time.Millisecond, func(ctx context.Context) (step.PollResult, error) {
-			units, err := session.Workload.List(ctx)
+			states, err := session.Workload.List(ctx)
 			return step.DoneIf(err == nil && !slices.ContainsFunc(nodes, func(o int) bool {
-				return units.ByOrdinal[o].PodRevision != revision(o)
+				return states.ByOrdinal[o].PodRevision != revision(o)
 			}), runner.JoinNames(nodes)), err
 		})
 }
 
 // failsWithNewTemplate reports whether a restarted pod cannot start with its new template, and the upgrade is not the
 // cause.
-func failsWithNewTemplate(pendingWork *v1alpha1.Transition, unit workload.NodeState, upgrade v1alpha1.UpgradeSpec) bool {
-	hasUnverifiedTemplate := transition.IsRestartWithRollback(pendingWork) && unit.PodRevision == pendingWork.ToRevision
-	return hasUnverifiedTemplate && workload.StartupProblem(unit.Pod) != "" && !restart.HasExitedForUpgrade(unit.Pod, []v1alpha1.UpgradeSpec{upgrade})
+func failsWithNewTemplate(pendingWork *v1alpha1.Transition, state workload.NodeState, upgrade v1alpha1.UpgradeSpec) bool {
+	hasUnverifiedTemplate := transition.IsRestartWithRollback(pendingWork) && state.PodRevision == pendingWork.ToRevision
+	return hasUnverifiedTemplate && workload.StartupProblem(state.Pod) != "" && !restart.HasExitedForUpgrade(state.Pod, []v1alpha1.UpgradeSpec{upgrade})
 }
 
 // ignoreUnlessFatal logs and ignores the failure of work that a later run can repeat. It returns the error if the run is
 // cancelled, has lost the lock, or can retry.
 func ignoreUnlessFatal(ctx context.Context, session *step.Session, err error, work string) error {
-	err = session.StoreStalls(ctx, err) // the runtime never sees an ignored error
+	err = session.StoreStalls(ctx, err) // store now which nodes need a user, because an ignored error is not recorded later
 	if err == nil || ctx.Err() != nil {
 		return err
 	}
@@ -106,8 +110,9 @@ func ignoreUnlessFatal(ctx context.Context, session *step.Session, err error, wo
 	return nil
 }
 
-// finishPreviousUpgrade upgrades the nodes that are still halted for the upgrade before next. This is the last chance,
-// because no run can give them that upgrade's binary once next has started.
+// finishPreviousUpgrade upgrades the nodes that are still halted for the previous upgrade. next is the upgrade that is
+// about to start. This is the last chance, because no run can give those nodes the previous upgrade's binary once next
+// has started.
 func finishPreviousUpgrade(ctx context.Context, session *step.Session, runner *restart.Runner, handovers Handovers, next chain.Upgrade) error {
 	vnet := session.Network
 	entry := network.UpgradeEntry(vnet, next.Name)
@@ -120,7 +125,7 @@ func finishPreviousUpgrade(ctx context.Context, session *step.Session, runner *r
 	}
 	record := vnet.Status.Upgrades[0]
 	previous := chain.Upgrade{Name: record.Name, Height: record.Height}
-	// A user may have put the image for next into a pod template already. That template must not be overwritten.
+	// A user may have put the next upgrade's image into a pod template already. That template must not be overwritten.
 	hasOtherImage := func(o int) bool {
 		return observed.Units.ByOrdinal[o].TemplateImage != record.Image && observed.exclusionReason(o, record.Image) == ""
 	}
@@ -138,28 +143,29 @@ func finishPreviousUpgrade(ctx context.Context, session *step.Session, runner *r
 	return ignoreUnlessFatal(ctx, session, err, Describe(previous.Name, previous.Height))
 }
 
-// replaceWithoutVerifying gives nodes the binary of the previous upgrade while the chain is halted for the next one. It
-// cannot wait for their signatures, because there are no new blocks. The nodes then halt for the next upgrade, whose
-// run verifies them.
+// replaceWithoutVerifying gives nodes the binary of the previous upgrade while the chain is halted for the next
+// upgrade. It cannot wait for their signatures, because there are no new blocks. The nodes then halt for the next
+// upgrade, whose run verifies them.
 func replaceWithoutVerifying(
-	ctx context.Context, session *step.Session, runner *restart.Runner, units *workload.NodeStates, lateNodes roster.Ordinals,
+	ctx context.Context, session *step.Session, runner *restart.Runner, states *workload.NodeStates, lateNodes roster.Ordinals,
 ) error {
 	lateNodes = slices.DeleteFunc(lateNodes, func(ordinal int) bool {
-		return rollout.UpgradeThatOutdatesNextPod(session.Network, units.ByOrdinal[ordinal]) != nil || checkMayStart(ctx, session, ordinal) != nil
+		return rollout.UpgradeThatOutdatesNextPod(session.Network, states.ByOrdinal[ordinal]) != nil || checkMayStart(ctx, session, ordinal) != nil
 	})
 	var pods []gate.PodDeletion
 	batch := map[int]*v1alpha1.Transition{}
 	for _, ordinal := range lateNodes {
-		pods = append(pods, gate.PodDeletion{Ordinal: ordinal, Pod: units.ByOrdinal[ordinal].Pod, Revision: units.ByOrdinal[ordinal].NextPodRevision})
-		if needsUpgradeTransition(session, session.Network, units, ordinal) {
-			batch[ordinal] = gate.NewSupersedingTransition(session.Network, units, ordinal, v1alpha1.TransitionUpgrade, session.Network.Status.Upgrades[0].Height)
+		pods = append(pods, gate.PodDeletion{Ordinal: ordinal, Pod: states.ByOrdinal[ordinal].Pod, Revision: states.ByOrdinal[ordinal].NextPodRevision})
+		if needsUpgradeTransition(session, session.Network, states, ordinal) {
+			batch[ordinal] = gate.NewSupersedingTransition(session.Network, states, ordinal, v1alpha1.TransitionUpgrade,
+				session.Network.Status.Upgrades[0].Height)
 		}
 	}
 	if err := runner.BeginTransitions(ctx, batch); err != nil {
 		return err
 	}
-	if err := runner.Stop(ctx, gate.StopRequest{Purpose: admission.Upgrade, Deletions: pods, NodeStates: units}); err != nil {
+	if err := runner.Stop(ctx, gate.StopRequest{Purpose: admission.Upgrade, Deletions: pods, NodeStates: states}); err != nil {
 		return err
 	}
-	return awaitRevisions(ctx, session, runner, lateNodes, func(ordinal int) string { return units.ByOrdinal[ordinal].NextPodRevision })
+	return awaitRevisions(ctx, session, runner, lateNodes, func(ordinal int) string { return states.ByOrdinal[ordinal].NextPodRevision })
 }

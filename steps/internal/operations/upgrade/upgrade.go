@@ -24,16 +24,16 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
-// DefaultMigrationTimeout is the default of an upgrade's readyTimeout. It is long, because a store migration may take
-// long.
+// DefaultMigrationTimeout is the default of an upgrade's readyTimeout. It is generous, because store migrations can be
+// slow.
 const DefaultMigrationTimeout = time.Hour
 
 // Run deploys an upgrade. lateNodesLimit is how long to wait for nodes that are behind, once the other validators sign.
 func Run(
 	ctx context.Context, session *step.Session, runner *restart.Runner, handovers Handovers, upgrade chain.Upgrade, lateNodesLimit step.WaitLimit,
 ) (step.Result, error) {
-	units, err := runner.PauseRollouts(ctx)
-	if err == nil && IsIncomplete(session.Network, units) {
+	states, err := runner.PauseRollouts(ctx)
+	if err == nil && IsIncomplete(session.Network, states) {
 		err = finishPreviousUpgrade(ctx, session, runner, handovers, upgrade)
 	}
 	if err != nil {
@@ -69,9 +69,10 @@ func describeSigning(validators int) string {
 
 // Finish continues after an interrupted upgrade: it waits until the nodes in batch that already have the new binary
 // sign. It leaves the other nodes alone, because only a run of the upgrade command replaces their pods.
-func Finish(ctx context.Context, session *step.Session, runner *restart.Runner, batch roster.Ordinals, units *workload.NodeStates) error {
+func Finish(ctx context.Context, session *step.Session, runner *restart.Runner, batch roster.Ordinals, states *workload.NodeStates) error {
 	replaced := slices.DeleteFunc(slices.Clone(batch), func(o int) bool {
-		return rollout.UpgradeThatOutdatesPod(session.Network, units.ByOrdinal[o]) != nil || gate.OldPodStillExists(units.ByOrdinal[o], runner.PendingTransition(o))
+		return rollout.UpgradeThatOutdatesPod(session.Network, states.ByOrdinal[o]) != nil ||
+			gate.OldPodStillExists(states.ByOrdinal[o], runner.PendingTransition(o))
 	})
 	if len(replaced) == 0 {
 		return nil
@@ -83,9 +84,10 @@ func Finish(ctx context.Context, session *step.Session, runner *restart.Runner, 
 	return runner.VerifyOrRollBack(ctx, replaced, nil)
 }
 
-// markApplied marks the newest upgrade as applied. It runs before the last transitions (the status records of
-// unverified nodes) are removed. In the other order, a killed run could leave a state that no command repairs: recover
-// refuses to run while an upgrade is not applied, and upgrade replaces no pod that lacks a transition.
+// markApplied marks the newest upgrade as applied. It does so only when the last validators are verified, and before
+// their transitions (the status records of unverified nodes) are removed. In the other order, a killed run could leave
+// a state that no command repairs: the recover command refuses to run while an upgrade is not applied, and the upgrade
+// command replaces no pod that lacks a transition.
 func markApplied(ctx context.Context, session *step.Session, runner *restart.Runner, verified roster.Ordinals) error {
 	started := session.Network.Status.Upgrades
 	if len(started) == 0 || len(roster.WithoutFollowers(nodesBeingUpgraded(session.Network)).Without(verified)) > 0 ||

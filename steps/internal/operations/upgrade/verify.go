@@ -23,8 +23,8 @@ import (
 // upgrade's height, and a follower (a non-validator node) once it has synced. A transition is the record of a node's
 // unfinished work in the ValidatorNetwork's status.
 
-// verifyUpgradedNodes makes one poll of that verification. laggingNodes are the nodes that do not have the new binary
-// yet. Once the chain runs again, the upgrade waits only briefly for nodes that lag or crash.
+// verifyUpgradedNodes checks once whether the upgraded nodes sign or have synced. laggingNodes are the nodes that do
+// not have the new binary yet. Once the chain runs again, the upgrade waits only briefly for nodes that lag or crash.
 func (w *actionWaiter) verifyUpgradedNodes(ctx context.Context, observed *Observation, laggingNodes roster.Ordinals) (_ step.PollResult, err error) {
 	upgraded := slices.DeleteFunc(w.targetNodes.Without(laggingNodes), func(o int) bool { return !observed.Units.ByOrdinal[o].ExpectsPod })
 	nodesToVerify := slices.DeleteFunc(slices.Clone(upgraded), func(o int) bool {
@@ -72,7 +72,7 @@ func (w *actionWaiter) confirmChainHistory(ctx context.Context, snapshot *census
 	return err
 }
 
-// failIfPermanent ends the wait for an error that no further poll can change.
+// failIfPermanent converts err into the result of a poll. The wait ends if no further poll can change the error.
 func (w *actionWaiter) failIfPermanent(err error) (step.PollResult, error) {
 	if errors.Is(err, errNotApplied) {
 		return step.Failed(err), nil
@@ -106,7 +106,7 @@ func (w *actionWaiter) countSignatures(
 		if validator == nil || validator.SetEntry == nil {
 			w.unbondedNodes = w.unbondedNodes.Union(roster.Ordinals{ordinal})
 		}
-		if unit := snapshot.NodeStates.ByOrdinal[ordinal]; remainingStep == "" && w.needsNewBinary(ordinal, unit) {
+		if state := snapshot.NodeStates.ByOrdinal[ordinal]; remainingStep == "" && w.needsNewBinary(ordinal, state) {
 			remainingStep = "to get the new binary"
 		}
 		if remainingStep == "" {
@@ -136,9 +136,9 @@ func (w *actionWaiter) countSignatures(
 	return w.next.done, fault.JoinClauses(waitingFor)
 }
 
-// isAnyWorthAwaiting reports whether any node below the height is worth a short wait. A validator always is. A follower
-// is if it has missed only the last few blocks, because it halts as soon as it has reconnected to its restarted peers.
-// A follower that is down or far behind is left to the periodic reconciliation.
+// isAnyWorthAwaiting reports whether any node below the height is worth a short wait. A validator is always worth it. A
+// follower is worth it if it has missed only the last few blocks, because it halts as soon as it has reconnected to its
+// restarted peers. A follower that is down or far behind is left to the periodic reconciliation.
 func (w *actionWaiter) isAnyWorthAwaiting(observed *Observation, laggingNodes roster.Ordinals) bool {
 	return !w.onlyLateNodesRemain && slices.ContainsFunc(laggingNodes, func(o int) bool {
 		blocksBehind := w.record.Height - observed.Nodes[o].Height
@@ -162,23 +162,23 @@ func (w *actionWaiter) hasWaitedEnough(snapshot *census.Census) bool {
 // finished. The upgrade must then end soon, because that operation needs the network's lock before the validator is
 // jailed.
 func (w *actionWaiter) needsAnotherRun(snapshot *census.Census, ordinal int) bool {
-	pendingWork, validator, unit := w.runner.PendingTransition(ordinal), snapshot.Get(ordinal), snapshot.NodeStates.ByOrdinal[ordinal]
+	pendingWork, validator, state := w.runner.PendingTransition(ordinal), snapshot.Get(ordinal), snapshot.NodeStates.ByOrdinal[ordinal]
 	switch {
 	case pendingWork.Stalled != "" || validator == nil || validator.SetEntry == nil:
-	case pendingWork.ToCluster != "": // the validator is moving to another cluster, and only that move may approve the key in its Secret
+	case pendingWork.ToCluster != "": // only the unfinished move to another cluster can approve the key in the Secret
 		return w.keepPodReasons[ordinal] != ""
 	case pendingWork.Kind == v1alpha1.TransitionRotate:
 		runsNewKey := validator.Node != nil && validator.Node.Address == pendingWork.ToKey
 		return !pendingWork.RemoteSigner && runsNewKey && validator.Identity.Address != pendingWork.ToKey
 	case transition.TraitsOf(pendingWork).IsRollingRestart:
 		canRollBack := transition.CanRollBack(pendingWork) && !snapshot.NodeStates.SharesStatefulSet(ordinal)
-		return canRollBack && unit.PodRevision == pendingWork.ToRevision && workload.IsCrashLooping(unit.Pod)
+		return canRollBack && state.PodRevision == pendingWork.ToRevision && workload.IsCrashLooping(state.Pod)
 	}
-	return w.isStoppedForResync(ordinal, unit)
+	return w.isStoppedForResync(ordinal, state)
 }
 
-// mayBeMigrating reports whether an unverified validator is worth the full timeout. A migration may take long, whereas
-// waiting does not help a node that crashes or lacks its signer.
+// mayBeMigrating reports whether an unverified node might be running a store migration, and so is worth the full
+// timeout. A migration may take long, whereas waiting does not help a node that crashes or lacks its signer.
 func (w *actionWaiter) mayBeMigrating(ctx context.Context, observed *Observation, ordinal int) bool {
 	if node, responds := observed.Nodes[ordinal]; roster.IsFollower(ordinal) && responds && node.Peers == 0 {
 		return w.runner.IsReconnecting()

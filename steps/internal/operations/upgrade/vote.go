@@ -46,14 +46,14 @@ func (vote *proposalVote) sendVotes(ctx context.Context) error {
 func (vote *proposalVote) reportVotes(voters []*voter, receipts []chain.Receipt) error {
 	sent := 0
 	for i, v := range voters {
-		title := vote.session.Layout.DisplayName(v.keys.Ordinal)
+		displayName := vote.session.Layout.DisplayName(v.keys.Ordinal)
 		switch {
 		// These errors affect only one vote, so the run continues. The other votes or a retry may still pass the
 		// proposal, and the run must then be alive to deploy the upgrade.
 		case fault.HasCode(v.failure, fault.Chain), fault.HasCode(v.failure, fault.TimedOut):
-			vote.session.Log.Warn("the vote of "+title+" has failed", "error", v.failure)
+			vote.session.Log.Warn("the vote of "+displayName+" has failed", "error", v.failure)
 		case v.failure != nil:
-			return fault.Wrap(v.failure, "%s cannot vote for proposal %d", title, vote.proposalID)
+			return fault.Wrap(v.failure, "%s cannot vote for proposal %d", displayName, vote.proposalID)
 		case receipts[i].Sent:
 			sent++
 		}
