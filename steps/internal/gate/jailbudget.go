@@ -12,15 +12,16 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// This file reads a validator's jail budget: the number of further blocks that it may miss before x/slashing jails
-// it. A census is the observed state of the pods and the chain at one moment.
+// This file reads a validator's jail budget: the number of further blocks that it can miss before x/slashing jails it.
+// A census is the observed state of the pods and the chain at one moment.
 
-// JailBudget returns how many more blocks a validator may miss before it is jailed. Use it before an action that
-// stops the validator from signing.
+// JailBudget returns how many more blocks a validator can miss before it is jailed. Use it before an action that stops
+// the validator from signing.
 //
-// The result is negative if the number is unknown: the chain does not jail validators, the chain rejects the query,
-// or the query fails for a validator that has already stopped signing. If the query gets no response for a validator
-// that signs or is about to sign, JailBudget returns a fault.Transient error.
+// The result is negative if the number is unknown: the chain does not jail validators, the chain rejects the query, or
+// the query fails for a validator that has already stopped signing. It is also negative for a validator outside the
+// consensus set. If the query gets no response for a validator that signs or is about to sign, JailBudget returns a
+// fault.Transient error.
 func JailBudget(ctx context.Context, session *step.Session, observed *census.Census, validator *census.Validator) (int64, error) {
 	if validator == nil || validator.SetEntry == nil {
 		return -1, nil
@@ -47,6 +48,8 @@ func JailBudgetIfKnown(ctx context.Context, session *step.Session, observed *cen
 	return blocks
 }
 
+// readJailBudget queries the budget, and returns -1 if it is unknown. A failed query is only logged, except that a
+// query without a response is an error if mustRespond is true.
 func readJailBudget(
 	ctx context.Context, session *step.Session, observed *census.Census, validator *census.Validator, mustRespond bool,
 ) (int64, error) {
@@ -67,8 +70,8 @@ func readJailBudget(
 	return -1, nil
 }
 
-// longestOutage returns how many consecutive blocks a validator may miss, allowing for the share of blocks that it
-// misses in normal operation.
+// longestOutage returns how many consecutive blocks a validator can miss. The result is lower for a validator that
+// misses some blocks in normal operation, because those misses count toward its jailing too.
 func longestOutage(ctx context.Context, jailer chain.DowntimeLimiter, observed *census.Census, id chain.Identity) (int64, error) {
 	blocks, err := jailer.MissableBlocks(ctx, id)
 	reporter, isReporter := jailer.(chain.DowntimeReporter)

@@ -19,7 +19,7 @@ import (
 )
 
 // This file checks that a restart will not get a validator jailed for downtime. The jail budget is the number of
-// further blocks that a validator may miss. A transition is the record of a restart in the ValidatorNetwork's status,
+// further blocks that a validator can miss. A transition is the record of a restart in the ValidatorNetwork's status,
 // and a census is the observed state of the pods and the chain.
 
 // CheckJailRisk sets the transition's JailHeight, the height at which the chain would jail the restarted validator.
@@ -29,9 +29,9 @@ func (g *Gate) CheckJailRisk(ctx context.Context, observed *census.Census, valid
 		return nil // the chain pauses during this restart, so the validator misses no block
 	}
 	if observed.IsDownButCovered(validator) {
-		return nil // the validator signs without this node
+		return nil // this chain node is down, and its validator signs through another node
 	}
-	if validator.IsFollower() {
+	if validator.IsFollower() { // a non-validator node, such as a sentry
 		return g.checkFollowerJailRisk(ctx, observed, validator, restart)
 	}
 	return g.checkValidatorJailRisk(ctx, observed, validator, restart)
@@ -50,6 +50,8 @@ func (g *Gate) checkValidatorJailRisk(ctx context.Context, observed *census.Cens
 	timeUntilJailed := observed.DurationOfBlocks(blocks)
 	grace := plan.RestartGracePeriod(g.session.Network, validator.Pod, timeUntilJailed)
 	outage := max(g.RestartTime(), grace)
+	// A validator that is neither signing nor starting gets a deadline only if there is time for a restart and a
+	// rollback.
 	tooLateForRollback := !isSigning && !starting && timeUntilJailed < 2*outage
 	if blocks < 0 || tooLateForRollback {
 		return nil
@@ -73,8 +75,8 @@ func (g *Gate) checkValidatorJailRisk(ctx context.Context, observed *census.Cens
 	return checkRollbackObservable(observed, validator.Ordinal, restart, blocks)
 }
 
-// PreviewJailRisk is like CheckJailRisk, for a dry run. If the chain has no quorum without the validator, it assumes
-// that the user has allowed a pause of the chain, which the caller has already checked.
+// PreviewJailRisk is like CheckJailRisk, for a dry run. If the chain has no quorum without the validator, the restart
+// is treated as one that pauses the chain. The caller must already have checked that the user allows such a pause.
 func (g *Gate) PreviewJailRisk(ctx context.Context, observed *census.Census, validator census.Validator, restart *v1alpha1.Transition) error {
 	restart.Pause = len(plan.NeededForQuorum(observed, roster.Ordinals{validator.Ordinal})) > 0
 	return g.CheckJailRisk(ctx, observed, validator, restart)
@@ -114,10 +116,12 @@ func IsFreshlyRestarted(observed *census.Census, pod *corev1.Pod, restartTime ti
 		min(observed.TakenAt.Sub(pod.CreationTimestamp.Time), observed.TakenAt.Sub(workload.StartedAt(pod))) < restartTime
 }
 
-func (g *Gate) jailRiskAdvice(budget, grace, outage time.Duration) remedy.Advice {
+// jailRiskAdvice returns the advice for a restart that is refused because of the risk of jailing. outage is the
+// expected downtime of one restart, and grace is the pod's termination grace period.
+func (g *Gate) jailRiskAdvice(timeUntilJailed, grace, outage time.Duration) remedy.Advice {
 	advice := remedy.New("%s after the validator has signed more blocks; if it has missed none, lower spec.safety.restartSeconds",
 		remedy.RunCommandAgain)
-	if budget >= outage {
+	if timeUntilJailed >= outage {
 		advice = remedy.New("%s, or %s", advice, remedy.SetParameterTask(operation.ParamNoRollback, "give up the rollback with --no-rollback"))
 	}
 	advice = remedy.New("%s, or %s", advice, remedy.RaiseSlashingWindow.WithText("raise the chain's signed_blocks_window"))
@@ -131,13 +135,16 @@ func (g *Gate) jailRiskAdvice(budget, grace, outage time.Duration) remedy.Advice
 	return advice
 }
 
-// IsStarting reports whether a pod's validator may be about to sign. A pod is ready some blocks before that.
+// IsStarting reports whether a pod's validator might be about to sign. That is so if the pod shows no startup problem,
+// and is either not ready yet or has started less than restartTime ago. Readiness does not end the start, because a pod
+// becomes ready some blocks before its validator signs.
 func IsStarting(pod *corev1.Pod, restartTime time.Duration) bool {
 	return pod != nil && workload.StartupProblem(pod) == "" && (!workload.IsReady(pod) || time.Since(workload.StartedAt(pod)) < restartTime)
 }
 
-// mayHaveRecovered reports whether a validator that does not sign has a synced node, or a ready pod whose node does
-// not respond. A rollback could then still prevent its jailing.
+// mayHaveRecovered reports whether a validator that has not signed recently might be working again: its node is synced,
+// or its pod is ready although the node does not respond. Its restart then needs a jail deadline too, because a timely
+// rollback could still prevent the jailing.
 func mayHaveRecovered(observed *census.Census, validator census.Validator) bool {
 	synced, _ := observed.IsSynced(&validator)
 	return synced || validator.NodeErr != nil && workload.IsReady(validator.Pod)

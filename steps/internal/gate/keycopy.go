@@ -11,10 +11,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// CheckNoKeyCopies returns a fault.Refused error if a validator's private key also exists in a Kubernetes cluster
-// that does not run the validator. A pod there could double-sign. In each such cluster, it searches the validator's
-// key Secret, and the Secrets that a StatefulSet with the validator's name mounts. addresses holds the consensus
-// addresses by ordinal (the validator's number in the network).
+// CheckNoKeyCopies returns a fault.Refused error if a validator's private key also exists in a Kubernetes cluster that
+// does not run the validator. A pod there could double-sign. In each such cluster, the function searches the
+// validator's key Secret. If the cluster has a StatefulSet with the validator's name, it also searches the Secrets that
+// this StatefulSet mounts. addresses holds the consensus addresses by ordinal (the validator's number in the network).
 //
 // Unreadable clusters and Secrets are skipped, because otherwise the loss of one cluster would stop every run.
 func CheckNoKeyCopies(ctx context.Context, session *step.Session, addresses map[int]string) error {

@@ -23,11 +23,11 @@ type KeyState int
 
 // The states of a key.
 const (
-	KeyUnknown KeyState = iota // the pod has not started yet, or the request has failed
-	KeyLoaded
-	KeyNotLoaded
-	KeyUnreported // the pod does not run rollcall-node, or permission to read its log is missing
-	KeyReportLost // its log was rotated, and rollcall-node has not repeated the report
+	KeyUnknown    KeyState = iota // the pod has not started yet, or the request for its log has failed
+	KeyLoaded                     // rollcall-node reports that the node signs with a private key of its own
+	KeyNotLoaded                  // rollcall-node reports that the node uses a remote signer
+	KeyUnreported                 // the pod does not run rollcall-node, or permission to read its log is missing
+	KeyReportLost                 // the pod's log was rotated, and no longer has the line in which rollcall-node reports the key
 )
 
 // IsAssumedKeyless reports whether a pod that was started with only a public key may be treated as having no private
@@ -40,7 +40,7 @@ func CanReportKey(pod *corev1.Pod) bool {
 	return nodepod.UsesWrapper(workload.NodeContainer(pod))
 }
 
-// ReadKeyState reads from rollcall-node's log which key it has loaded.
+// ReadKeyState reads from rollcall-node's log whether the pod has loaded a private key.
 func ReadKeyState(ctx context.Context, session *step.Session, pod *corev1.Pod) KeyState {
 	if pod == nil {
 		return KeyUnknown

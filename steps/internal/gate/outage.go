@@ -15,10 +15,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/transition"
 )
 
-// This file estimates how long a validator is down during a restart, and decides when a restart must be rolled back
-// so that the validator is not jailed. A transition is the record of the restart in the ValidatorNetwork's status.
-// Its Height is where the restart began, and its JailHeight is where the chain would jail the validator (0 if
-// unknown). A census is the observed state of the pods and the chain.
+// This file estimates how long a validator is down during a restart, and decides when a restart must be rolled back so
+// that the validator is not jailed. A transition is the record of the restart in the ValidatorNetwork's status. Its
+// Height is the block height at which the restart began, and its JailHeight is the height at which the chain would jail
+// the validator (0 if unknown). A census is the observed state of the pods and the chain.
 
 // RestartTime returns how long a restart is expected to take, if the node shuts down promptly.
 func (g *Gate) RestartTime() time.Duration {
@@ -28,7 +28,7 @@ func (g *Gate) RestartTime() time.Duration {
 // RecordRestartDuration measures a completed restart by the blocks that the validator has missed. If the restart took
 // longer than RestartTime, later restarts of this run are expected to take as long.
 func (g *Gate) RecordRestartDuration(observed *census.Census, validator *census.Validator, restart *v1alpha1.Transition) {
-	// Only the last commits are known, so the outage of an earlier run's restart cannot be measured.
+	// A restart that an earlier run has begun cannot be measured, because the census holds only the last few commits.
 	if g.ResumesEarlierRun || validator == nil || validator.SetEntry == nil {
 		return
 	}
@@ -36,7 +36,9 @@ func (g *Gate) RecordRestartDuration(observed *census.Census, validator *census.
 	if !replacedWithDeadline || len(observed.Commits) == 0 {
 		return
 	}
-	missed := cmp.Or(observed.StreakStartHeight(validator.Identity.Address), observed.Commits[len(observed.Commits)-1].Height+1) - 1 - restart.Height
+	// If the validator has not signed yet, assume that it signs the next block.
+	firstSignedHeight := cmp.Or(observed.StreakStartHeight(validator.Identity.Address), observed.Commits[len(observed.Commits)-1].Height+1)
+	missed := firstSignedHeight - 1 - restart.Height
 	if duration := time.Duration(missed) * observed.BlockInterval; duration > g.RestartTime() {
 		g.slowestRestart = duration
 		g.session.Log.Info("the next restarts are expected to take longer", "validator",
@@ -49,7 +51,7 @@ func timeUntilJail(observed *census.Census, restart *v1alpha1.Transition) time.D
 	return observed.DurationOfBlocks(restart.JailHeight - restart.Height)
 }
 
-// minGrace is the shortest grace period of a deletion.
+// minGrace is the lower limit when a pod's termination grace period is shortened to leave time for its restart.
 const minGrace = 2 * time.Second
 
 // graceSeconds returns a shortened grace period for the pod's deletion, so that the validator signs again before it
@@ -65,11 +67,12 @@ func (g *Gate) graceSeconds(pod *corev1.Pod, restart *v1alpha1.Transition) int64
 	// reserveRestartTime shortens the grace period so that a restart still fits into the remaining time.
 	reserveRestartTime := func(remaining time.Duration) { grace = min(grace, max(minGrace, remaining-g.RestartTime())) }
 	switch {
-	// The pod or its data has failed, and the rollback needs the remaining time.
+	// This deletion undoes a failed pod template or failed chain data. Part of the time until the jailing is used up
+	// already, so count from the current height.
 	case transition.TraitsOf(restart).IsRollback || restart.Resync != nil && restart.Resync.Conclusion == string(nodeapi.RestorePreviousData):
 		reserveRestartTime(g.LastCensus.DurationOfBlocks(restart.JailHeight - g.LastCensus.Height))
 	case !plan.StopsSlowly(pod) && !control.Disabled("grace-leaves-a-restart"):
-		// Even a node that usually stops quickly may hang.
+		// Even a node that usually stops quickly might hang, and then use its whole grace period.
 		reserveRestartTime(timeUntilJail(g.LastCensus, restart))
 	}
 	if grace >= plan.PodGracePeriod(pod) {
@@ -78,8 +81,9 @@ func (g *Gate) graceSeconds(pod *corev1.Pod, restart *v1alpha1.Transition) int64
 	return int64(grace / time.Second)
 }
 
-// IsJailNear reports whether a validator has missed so many blocks that only the time for a rollback is left. It is
-// false during the expected duration of one restart, unless the new template keeps the pod from starting.
+// IsJailNear reports whether a validator has missed so many blocks that only the time for a rollback is left. To give
+// the new pod a chance, the result is false until the expected duration of one restart has passed. That delay does not
+// apply if the new pod cannot start and can be rolled back.
 func (g *Gate) IsJailNear(observed *census.Census, validator *census.Validator, restart *v1alpha1.Transition) bool {
 	if restart.JailHeight == 0 || transition.TraitsOf(restart).IsRollback {
 		return false
@@ -114,8 +118,8 @@ func FailsToStart(validator *census.Validator, restart *v1alpha1.Transition) boo
 	return workload.IsCrashLooping(validator.Pod) || diagnosis.Text != "" && diagnosis.Persistence == workload.ProblemPermanent
 }
 
-// minOutageBlocks is the least number of blocks that a restart costs, even on a slow chain. The observed height lags
-// behind the head, and a node joins consensus only at a block boundary.
+// minOutageBlocks is the least number of blocks that a restart costs, even on a slow chain. The reason is that the
+// observed height lags behind the chain's latest block, and a node joins consensus only at a block boundary.
 const minOutageBlocks = 4
 
 // RestartBlocks is how many blocks a restart is expected to cost.

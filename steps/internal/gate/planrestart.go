@@ -23,7 +23,7 @@ import (
 // transition: the record of an unfinished restart in the ValidatorNetwork's status. A census is the observed state of
 // the pods and the chain. Package admission has the safety checks.
 
-// NewTransition returns a transition that replaces a node's pod and keeps its revision.
+// NewTransition returns a transition that replaces a node's pod and keeps its StatefulSet revision.
 func NewTransition(kind v1alpha1.TransitionKind, height int64, node workload.NodeState) *v1alpha1.Transition {
 	restart := &v1alpha1.Transition{Kind: kind, Height: height, FromRevision: node.PodRevision, ToRevision: node.PodRevision}
 	if node.Pod != nil {
@@ -32,16 +32,17 @@ func NewTransition(kind v1alpha1.TransitionKind, height int64, node workload.Nod
 	return restart
 }
 
-// NewSupersedingTransition is like NewTransition, for an upgrade or a recovery that replaces any pending transition.
-// FromRevision is the revision that the node is known to need. The pod's current revision is not used, because it may
-// be a template that has never worked.
+// NewSupersedingTransition is like NewTransition, for an upgrade or a recovery. The result takes the place of any
+// transition that is pending for the node. Its FromRevision is the StatefulSet revision that the node is known to need,
+// rather than the pod's current revision, which might never have worked.
 func NewSupersedingTransition(
 	vnet *v1alpha1.ValidatorNetwork, nodeStates *workload.NodeStates, ordinal int, kind v1alpha1.TransitionKind, height int64,
 ) *v1alpha1.Transition {
 	restart := NewTransition(kind, height, nodeStates.ByOrdinal[ordinal])
 	restart.FromRevision, restart.ToRevision, restart.NoRollback = rollout.NewPlanner(vnet, nodeStates).RequiredRevision(ordinal), "", true
 	if pending := network.TransitionOf(vnet, ordinal); pending != nil && pending.Kind == kind {
-		// A repeated command still compares with the first pod.
+		// The user has repeated the command. Keep Before, the state of the node before the first attempt, so that the
+		// new pod is still compared with the original pod.
 		restart.Before = pending.Before
 	}
 	return restart
@@ -119,16 +120,16 @@ func CheckKeyChangeRestart(ctx context.Context, session *step.Session, observed 
 	return err
 }
 
-// CheckPlannedRestarts checks the restarts that an upgrade or a recovery plans. intended holds their transitions by
+// CheckPlannedRestarts checks the restarts that an upgrade or a recovery plans. transitions holds their transitions by
 // ordinal, and may be nil.
 func CheckPlannedRestarts(
 	ctx context.Context, session *step.Session, nodeStates *workload.NodeStates,
-	purpose admission.Purpose, restarts []restartcheck.Restart, intended map[int]*v1alpha1.Transition,
+	purpose admission.Purpose, restarts []restartcheck.Restart, transitions map[int]*v1alpha1.Transition,
 ) error {
 	for _, r := range restarts {
 		subject := admission.Subject{
 			Session: session, Ordinal: r.Ordinal, Purpose: purpose, Action: admission.Replace,
-			Units: nodeStates, Revision: r.Revision, PlannedTransition: intended[r.Ordinal], Plan: &admission.Plan{Restart: r},
+			Units: nodeStates, Revision: r.Revision, PlannedTransition: transitions[r.Ordinal], Plan: &admission.Plan{Restart: r},
 		}
 		if err := admission.CheckAll(ctx, subject); err != nil {
 			return err

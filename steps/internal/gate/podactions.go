@@ -15,8 +15,8 @@ import (
 // PodActions are the changes to pods that one poll requests. They are applied after the poll has returned. The poll
 // therefore never draws a conclusion from state that its own change has made outdated.
 type PodActions struct {
-	// StartDelayedPodsOf, if set, creates the pods of these workloads that a StatefulSet with the policy OrderedReady
-	// delays behind an unready pod.
+	// StartDelayedPodsOf, if set, holds the workloads whose delayed pods are to be created. A pod is delayed if its
+	// StatefulSet has the policy OrderedReady, and a pod with a lower ordinal is not ready.
 	StartDelayedPodsOf *workload.NodeStates
 	// Restart, if set, replaces pods.
 	Restart func(context.Context) error
@@ -27,12 +27,12 @@ type PodActions struct {
 // PollWithActions is one poll of a wait. It requests changes to pods by setting fields of its PodActions argument.
 type PollWithActions func(context.Context, *step.BlockMonitor, *PodActions) (step.PollResult, error)
 
-// WaitWithActions is like step.Session.WaitOnBlocks, and applies the requested PodActions after each poll. goal
-// completes the message "waiting for".
+// WaitWithActions is like step.Session.WaitOnBlocks, and applies the requested PodActions after each poll. goal is the
+// text that follows "waiting for" in messages.
 func (g *Gate) WaitWithActions(ctx context.Context, goal string, limit step.WaitLimit, interval time.Duration, poll PollWithActions) error {
-	return g.session.WaitOnBlocks(ctx, goal, limit, interval, func(ctx context.Context, progress *step.BlockMonitor) (step.PollResult, error) {
+	return g.session.WaitOnBlocks(ctx, goal, limit, interval, func(ctx context.Context, blockMonitor *step.BlockMonitor) (step.PollResult, error) {
 		return WithPodActions(g.session, func(ctx context.Context, actions *PodActions) (step.PollResult, error) {
-			return poll(ctx, progress, actions)
+			return poll(ctx, blockMonitor, actions)
 		})(ctx)
 	})
 }
@@ -50,7 +50,8 @@ func WithPodActions(session *step.Session, poll func(context.Context, *PodAction
 			actionErr = workload.CreateBlockedPods(ctx, session.Clients, actions.StartDelayedPodsOf, session.WorkloadChange())
 		}
 		if fault.HasCode(actionErr, fault.Config) {
-			// Not fatal: the StatefulSet controller still starts the pods, one after another.
+			// The failure to create the delayed pods is not fatal: the StatefulSet controller still starts them, one
+			// after another.
 			outcome.WaitingFor, actionErr = outcome.WaitingFor+"; "+step.QuoteError(ctx, actionErr), nil
 		}
 		if actionErr == nil && actions.Restart != nil {

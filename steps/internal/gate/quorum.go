@@ -29,7 +29,7 @@ const MaxCheckAge = 15 * time.Second
 var quorumTimeout = step.WaitLimit{Blocks: 10, MinDuration: time.Minute}
 
 // TakeCensusWithPeers takes the census on which a decision to stop a pod is based. It also reads the nodes' peer
-// connections.
+// connections. changingNodes are the ordinals of the nodes that the caller is about to stop.
 func (g *Gate) TakeCensusWithPeers(ctx context.Context, changingNodes ...int) (*census.Census, error) {
 	observed, err := g.TakeCensus(ctx, changingNodes...)
 	if err == nil {
@@ -48,6 +48,8 @@ func (g *Gate) ReuseOrTakeCensusWithPeers(ctx context.Context) (*census.Census, 
 	return g.LastCensus, nil
 }
 
+// readConnections adds the nodes' peer connections to the census. It also sets g.WorkingNodes to the validators that
+// sign and the followers that are synced.
 func (g *Gate) readConnections(ctx context.Context, observed *census.Census) {
 	g.session.ReadMesh(ctx, observed)
 	g.WorkingNodes = nil
@@ -67,7 +69,11 @@ func (g *Gate) mayReuseLastCensus() bool {
 		return false
 	}
 	nodeStates := g.LastCensus.NodeStates
-	return len(nodeStates.UnreadableNodes()) == 0 && !nodeStates.HasUnobservedChange() && len(g.RolloutFacts(nodeStates).UpdatesToPause(g.session.DesiredNodes())) == 0
+	if len(nodeStates.UnreadableNodes()) > 0 || nodeStates.HasUnobservedChange() {
+		return false
+	}
+	rolloutsArePaused := len(g.RolloutFacts(nodeStates).UpdatesToPause(g.session.DesiredNodes())) == 0
+	return rolloutsArePaused
 }
 
 // quorumDecision is the result of the quorum check for a batch of nodes.
@@ -86,8 +92,8 @@ func (g *Gate) AwaitQuorumWithout(ctx context.Context, ordinal int, hasStoppedSi
 	return err
 }
 
-// awaitQuorum waits until at least one of the nodes may stop. isOutOfConsensus reports whether a node contributes
-// nothing to consensus. Such a node may stop at the first poll, even if no census can be taken.
+// awaitQuorum waits until it is safe to stop at least one of the nodes. isOutOfConsensus reports whether a node
+// contributes nothing to consensus. Such a node is allowed to stop at the first poll, even if no census can be taken.
 func (g *Gate) awaitQuorum(
 	ctx context.Context, nodes roster.Ordinals, isOutOfConsensus func(context.Context, int) bool,
 ) (decision quorumDecision, _ error) {
@@ -114,9 +120,9 @@ func (g *Gate) awaitQuorum(
 	return decision, err
 }
 
-// checkBatch returns the nodes that must keep running, and the nodes that sign. Nodes that do not sign stop first,
-// and together. A signing node stops alone, because its quorum check assumes that the other nodes run. otherNodesStop
-// is true if nodes outside this list stop now.
+// checkBatch returns the nodes that must keep running, and the nodes that sign. Nodes that do not sign stop first, and
+// together. A signing node stops alone, because its quorum check assumes that the other nodes run. otherNodesStop is
+// true if the caller is also about to stop nodes that are not in nodes.
 func (g *Gate) checkBatch(
 	ctx context.Context, observed *census.Census, nodes roster.Ordinals, otherNodesStop bool,
 ) (refused Refusals, signing roster.Ordinals) {
@@ -141,9 +147,9 @@ func (g *Gate) checkBatch(
 // checkQuorumWithout returns why a node's pod must not be deleted now; nil if the chain can continue without the
 // node.
 func (g *Gate) checkQuorumWithout(ctx context.Context, observed *census.Census, ordinal int) error {
-	// The last commits of a halted chain still show the signatures of nodes that have broken since. Such a node may
-	// stop without a quorum check: it has a wrong app hash, or it is being rolled back and has not signed since it
-	// started.
+	// The last commits of a halted chain still show the signatures of nodes that have broken since, so the quorum check
+	// would count those nodes as needed. Skip the check for a node that is known to be broken: it has a wrong app hash,
+	// or it is being rolled back and has not signed since it started.
 	if observed.IsHalted() {
 		g.session.CompareAppHashes(ctx, observed)
 		validator := observed.Get(ordinal)
@@ -158,8 +164,8 @@ func (g *Gate) checkQuorumWithout(ctx context.Context, observed *census.Census, 
 	return plan.CheckRestart(g.session.Network, observed, ordinal)
 }
 
-// isOutOfConsensus reports whether the pod that a request stops is gone or not ready, or its node runs without the key that
-// the chain expects.
+// isOutOfConsensus reports whether stopping a node cannot affect the quorum. That is so if the pod to stop is already
+// gone or is not ready, or if the node runs without the key that the chain expects.
 func (g *Gate) isOutOfConsensus(ctx context.Context, request StopRequest, ordinal int) bool {
 	nodeStates, err := g.session.Workload.List(ctx)
 	if err != nil {
@@ -169,14 +175,15 @@ func (g *Gate) isOutOfConsensus(ctx context.Context, request StopRequest, ordina
 	case !current.ExpectsPod || !workload.IsReady(current.Pod):
 		return true
 	case request.ScaleToZero || request.Deletions != nil || restart == nil:
-		// The request is not for the pod that a transition names.
+		// The remaining cases apply only if the request deletes the pod that the node's transition names.
 		return false
 	case !OldPodStillExists(current, restart) || restart.Side == plan.SideIn:
-		// plan.SideIn marks a node that has only a temporary key so far.
+		// The pod to stop is gone, or (plan.SideIn) the node still has a temporary key while its real key is being
+		// moved here.
 		return true
 	case restart.Kind != v1alpha1.TransitionRotate || restart.RemoteSigner && network.RosterEntryOf(g.session.Network, ordinal).RemoteSigner:
 		return false
-	default: // in a key rotation, the container may have restarted and loaded the new key before the chain accepts it
+	default: // in a key rotation, the container might have restarted and loaded the new key before the chain accepts it
 		node, responds := g.NodeStatuses(ctx, nil, roster.Ordinals{ordinal})[ordinal]
 		return responds && node.Address != restart.ToKey
 	}
@@ -189,7 +196,8 @@ func (g *Gate) IsChainPauseAccepted(ordinal int) bool {
 	return t != nil && t.Pause
 }
 
-// HasNotSignedSinceStart reports whether a validator in the consensus set has not signed since its process started.
+// HasNotSignedSinceStart reports whether a validator in the consensus set has not signed since its process started. It
+// is also true for a node that does not vote while its validator signs through another node.
 func HasNotSignedSinceStart(observed *census.Census, ordinal int) bool {
 	if observed == nil || control.Disabled("silent-bystander") {
 		return false

@@ -25,11 +25,12 @@ const (
 	recheckSources = 3
 )
 
+// errResumed is wrapped in the error of a deletion that is skipped because the halt is ending.
 var errResumed = errors.New("the chain is resuming")
 
-// HaltEndDetector returns the function for StopRequest.IsHaltEnding. The census is the observed state of the halted
-// chain from which the nodes were chosen. The function reports true if there is a new block, or if one of the nodes
-// has become ready and may be about to vote.
+// HaltEndDetector returns the function for StopRequest.IsHaltEnding. observed is the state of the pods and the halted
+// chain at the time when the caller chose the nodes to stop. The function reports true if there is a new block, or if
+// one of the nodes has become ready and might be about to vote.
 func (g *Gate) HaltEndDetector(observed *census.Census, nodes roster.Ordinals) func(context.Context) bool {
 	return func(ctx context.Context) bool {
 		current, err := g.session.Workload.List(ctx)

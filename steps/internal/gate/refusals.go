@@ -25,8 +25,8 @@ func (r Refusals) Add(nodes roster.Ordinals, cause error) {
 // Nodes returns the refused nodes.
 func (r Refusals) Nodes() roster.Ordinals { return slices.Sorted(maps.Keys(r)) }
 
-// Err returns one error for all refusals; nil if there are none. It prefers the first transient error, because a
-// retry may then help. Otherwise it uses the error of the first node.
+// Err returns one error for all refusals; nil if there are none. It prefers the first transient error, because a retry
+// might then help. Otherwise it uses the error of the first node.
 func (r Refusals) Err() error {
 	if len(r) == 0 {
 		return nil

@@ -24,9 +24,9 @@ func checkAdmission(ctx context.Context, session *step.Session, purpose admissio
 	return admission.CheckAll(ctx, admission.Subject{Session: session, Ordinal: ordinal, Purpose: purpose, Action: action})
 }
 
-// Scale starts and stops validator pods so that exactly the given ordinals run. If a stop is refused, nothing
-// changes. If a start is refused, the other pods still start, because their validators may be missing blocks. In a
-// shared StatefulSet, however, the pods with higher ordinals than the refused pod cannot start either.
+// Scale starts and stops validator pods so that exactly the given ordinals run. If a stop is refused, nothing changes.
+// If a start is refused, the other pods still start, because their validators might be missing blocks. In a shared
+// StatefulSet, however, the pods with higher ordinals than the refused pod cannot start either.
 func Scale(ctx context.Context, session *step.Session, nodeStates *workload.NodeStates, pods roster.Ordinals) (changed bool, err error) {
 	for _, ordinal := range nodeStates.ExpectedValidators().Without(pods) {
 		if err := checkAdmission(ctx, session, admission.Scaling, admission.Stop, ordinal); err != nil {
@@ -53,10 +53,10 @@ func Scale(ctx context.Context, session *step.Session, nodeStates *workload.Node
 // StartNode starts a node whose own workload is scaled to zero.
 func StartNode(ctx context.Context, session *step.Session, purpose admission.Purpose, ordinal int) error {
 	if refusal := checkAdmission(ctx, session, purpose, admission.Start, ordinal); refusal != nil {
-		if u, err := session.Workload.List(ctx); err != nil || !u.ByOrdinal[ordinal].ExpectsPod {
+		if nodeStates, err := session.Workload.List(ctx); err != nil || !nodeStates.ByOrdinal[ordinal].ExpectsPod {
 			return refusal
 		}
-		return nil // it runs already
+		return nil // the workload is scaled up already, so the refusal does not matter
 	}
 	return session.Workload.SetRunning(ctx, ordinal, true, session.WorkloadChange())
 }
@@ -71,7 +71,7 @@ func FenceOldNode(ctx context.Context, session *step.Session, ordinal int, clust
 }
 
 // DeleteSurplusPods deletes the pods that a scale-down is about to remove, if the chain could not tolerate the same
-// number of evictions. The census is the observed state of the pods and the chain.
+// number of evictions. observed is the state of the pods and the chain.
 //
 // The reason is a gap in PodDisruptionBudgets. After a scale-down, the budget expects fewer pods, but counts a
 // removed pod as healthy until it terminates. Each such pod would therefore allow the eviction of another validator.
@@ -81,19 +81,21 @@ func DeleteSurplusPods(ctx context.Context, session *step.Session, observed *cen
 	}
 	var deletions []PodDeletion
 	for _, ordinal := range surplus {
-		// The StatefulSet recreates the pod if the operation ends before the scale-down. Pods of a Deployment are
-		// skipped, because the replacement would start while the old pod still runs.
+		// If the operation ends before the scale-down, a StatefulSet safely recreates the deleted pod. Pods of a
+		// Deployment are skipped, because their new pod would start while the old pod still runs. So are pods with an
+		// unfinished restart (a Transition).
 		pod, entry := observed.NodeStates.ByOrdinal[ordinal].Pod, network.RosterEntryOf(session.Network, ordinal)
 		if workload.IsReady(pod) && workload.OwnerOf(pod).Kind == roster.StatefulSet &&
 			entry != nil && entry.Transition == nil {
 			deletions = append(deletions, PodDeletion{Ordinal: ordinal, Pod: pod})
 		}
 	}
-	err := New(session, readiness.Patience{}).Stop(ctx, StopRequest{Purpose: admission.SurplusPodRemoval, Deletions: deletions, NodeStates: observed.NodeStates})
-	if RefusalsIn(err) != nil { // the scale-down stops those pods anyway
+	err := New(session, readiness.Patience{}).Stop(ctx,
+		StopRequest{Purpose: admission.SurplusPodRemoval, Deletions: deletions, NodeStates: observed.NodeStates})
+	if RefusalsIn(err) != nil { // the scale-down will stop the pods whose deletion was refused
 		return nil
 	}
-	if fault.HasCode(err, fault.Config) { // the Role may allow scaling, but not the deletion of pods
+	if fault.HasCode(err, fault.Config) { // the Role might allow scaling, but not the deletion of pods
 		session.Log.Warn("a node drain can evict a validator until the removed pods terminate", "error", err)
 		return nil
 	}

@@ -18,30 +18,30 @@ import (
 // This file decides whether a restarted chain node is still making progress with its start, so that a slow start is
 // not mistaken for a failure. A node is identified by its ordinal, its number in the network.
 
-// StartTimeout returns how long a new pod may show no progress. It is the setting readyTimeout, or twice the expected
-// time of a restart if that is longer. The expected time comes from spec.safety.restartSeconds, or from an earlier
-// restart of this operation.
+// StartTimeout returns how long a new pod can go without progress before it counts as failed. It is the setting
+// readyTimeout, or twice the expected time of a restart if that is longer. The expected time comes from
+// spec.safety.restartSeconds, or from an earlier restart of this operation.
 func (g *Gate) StartTimeout() time.Duration {
 	return max(g.Timeouts.StartLimit(g.session.Network), 2*g.slowestRestart)
 }
 
-// slowStartFactor is the multiple of StartTimeout for which a node without measurable progress counts as starting. A
-// node opens its RPC port only at the end of its start, so until then a slow process cannot be distinguished from a
-// hung process.
+// slowStartFactor extends the wait for a node without measurable progress: the node counts as starting for this many
+// times StartTimeout. A node opens its RPC port only at the end of its start, so until then a slow process cannot be
+// distinguished from a hung process.
 const slowStartFactor = 5
 
 // StartTracker distinguishes new pods that are slow from those that fail.
 type StartTracker struct {
 	verifier *Verifier
-	limit    time.Duration
+	limit    time.Duration    // how long a node without measurable progress counts as starting
 	now      func() time.Time // by the cluster's clock
 	pods     map[types.UID]*startState
 }
 
 type startState struct {
 	lastProgress time.Time // when the pod was first seen, or last made progress
-	responded    bool
-	height       int64
+	responded    bool      // the node has responded to an RPC query at least once
+	height       int64     // the highest block that the node has reported
 }
 
 // NewStartTracker returns a StartTracker that has seen no pod. The verifier must check the same pods.
@@ -52,8 +52,9 @@ func (g *Gate) NewStartTracker(verifier *Verifier) *StartTracker {
 // ObserveProgress reports whether any of the validators' pods makes progress with its start, or is terminating within its
 // grace period. nodes holds the status of the nodes that have responded.
 //
-// Two more cases count as progress for a limited time: a node that syncs without getting closer to the head, and a
-// process that runs without a crash, reports no progress, and has not opened its RPC port yet.
+// Two more cases count as progress, but only for the time st.limit. The first is a node that syncs blocks without
+// getting closer to the chain's latest block. The second is a process that has not crashed, but has not opened its RPC
+// port yet, and has no other way to show activity.
 func (st *StartTracker) ObserveProgress(nodeStates *workload.NodeStates, nodes map[int]chain.Node, ordinals roster.Ordinals) (progress bool) {
 	for _, ordinal := range ordinals {
 		pod := nodeStates.ByOrdinal[ordinal].Pod

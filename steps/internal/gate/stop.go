@@ -28,12 +28,13 @@ type StopRequest struct {
 	// ScaleToZero stops the workloads of the Nodes, so that no new pod follows.
 	ScaleToZero bool
 	// NodeStates are the current workloads and pods. Their StatefulSets must already be configured so that a template
-	// change restarts no pod. If the field is nil, Stop ensures that and lists them itself.
+	// change restarts no pod. If the field is nil, Stop pauses the rollouts and lists the workloads itself.
 	NodeStates *workload.NodeStates
-	// QuorumCheckedAt is when the caller checked the quorum. It is zero if there was no check, or if the check does
-	// not expire.
+	// QuorumCheckedAt is when the caller checked the quorum. It is zero if there was no check, or if the result stays
+	// valid regardless of its age.
 	QuorumCheckedAt time.Time
-	// IsHaltEnding is set if the stop is permitted only because the chain is halted. It reports whether that halt is ending.
+	// IsHaltEnding is set if the stop is permitted only because the chain is halted. It reports whether that halt is
+	// ending.
 	IsHaltEnding func(context.Context) bool
 }
 
@@ -48,11 +49,12 @@ func (r StopRequest) nodes() roster.Ordinals {
 // Stop stops the nodes that pass the safety checks of package admission. Its error lists the nodes that were refused:
 // see RefusalsIn.
 //
-// If the purpose requires the quorum check, Stop waits until the chain keeps its quorum without the nodes. Once it
-// has stopped a node, it does not wait for the nodes that still sign, so that the caller can verify the first
-// restarts.
+// If the purpose requires the quorum check, Stop waits until the chain keeps its quorum without the nodes. Once it has
+// stopped some of the nodes, it waits only for those remaining nodes that do not sign. The remaining nodes that sign
+// are refused instead, so that the caller can go on to verify the restarts that have begun.
 //
-// For any other purpose, Stop returns workload.ErrChecksExpired if the caller's checks have expired, or if the halt is ending.
+// For any other purpose, Stop returns workload.ErrChecksExpired if QuorumCheckedAt is too long ago (see MaxCheckAge),
+// or if IsHaltEnding reports true.
 func (g *Gate) Stop(ctx context.Context, request StopRequest) error {
 	refused, remaining := Refusals{}, request.nodes()
 	if !admission.QuorumWaivers.IsRequiredFor(request.Purpose) {
@@ -110,14 +112,15 @@ func (g *Gate) stopAdmitted(ctx context.Context, request StopRequest, nodes rost
 	default:
 		err = stopper.replacePods(ctx, stopper.pendingDeletions(nodes), refused)
 	}
-	// The checks have expired because the API server was slow. Allow more time from now on, or a cluster that is
-	// always this slow would prevent every restart.
+	// If the checks have expired because the API server was slow, allow more time from now on, because otherwise a
+	// cluster that is always this slow would prevent every restart.
 	if errors.Is(err, workload.ErrChecksExpired) && !errors.Is(err, errResumed) {
 		g.deadlineExtension += MaxCheckAge
 	}
 	return err
 }
 
+// nodeStatesFor returns the workloads and pods for a request. Where needed, it first pauses the StatefulSets' rollouts.
 func (g *Gate) nodeStatesFor(ctx context.Context, request StopRequest) (*workload.NodeStates, error) {
 	switch {
 	case request.NodeStates != nil:

@@ -29,9 +29,9 @@ type podTrial struct {
 	pod types.UID
 }
 
-// ObserveSignatures counts the signatures of the validators' new pods. It also excludes those pods from the estimate
-// of how many missed votes are normal. Call it before UnmetRequirement. pendingRestart returns the record of a
-// validator's unfinished restart, or nil.
+// ObserveSignatures counts the signatures of the validators' new pods. The session estimates from all validators how
+// many missed votes are normal; the new pods are left out of that estimate. Call it before UnmetRequirement.
+// pendingRestart returns the record of a validator's unfinished restart, or nil.
 func (vf *Verifier) ObserveSignatures(
 	ctx context.Context, observed *census.Census, ordinals roster.Ordinals, pendingRestart func(int) *v1alpha1.Transition,
 ) {
@@ -65,7 +65,8 @@ func previousPodOf(observed *census.Census, address string, restart *v1alpha1.Tr
 	if restart.Before == nil {
 		return previous
 	}
-	// Height alone is unreliable: it changes with the jail deadline.
+	// Prefer the heights that were recorded before the restart, because restart.Height can change later, together with
+	// the deadline for avoiding a jailing.
 	previous.Height = cmp.Or(max(restart.Before.DataHeight, restart.Before.BlockHeight), restart.Height)
 	if restart.Before.PodCreated != nil && !transition.TraitsOf(restart).IsRollback {
 		previous.Created = restart.Before.PodCreated.Time

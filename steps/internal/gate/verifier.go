@@ -70,7 +70,7 @@ func (vf *Verifier) watcherOf(ordinal int) *readiness.Watcher {
 	return vf.validatorWatcher
 }
 
-// PodProblem returns why a watched validator's pod does not run; empty if no cause is known.
+// PodProblem returns why a node's pod does not run, as of the last call of CheckPods; empty if no cause is known.
 func (vf *Verifier) PodProblem(ordinal int) string {
 	return vf.watcherOf(ordinal).StartErrorText(ordinal)
 }
@@ -83,16 +83,16 @@ func (vf *Verifier) IsStartProgressing(ordinals roster.Ordinals) bool {
 // StartPhase describes what a slowly starting pod is doing; empty if that is unknown.
 func (vf *Verifier) StartPhase(ordinal int) string { return vf.watcherOf(ordinal).StartPhase(ordinal) }
 
-// UnmetRequirement describes what a restarted node still has to do, such as "to be ready". It is empty once the node
-// is verified. Only signatures above height count. A jailed validator only has to sync, because unjailing is a
-// separate operation.
+// UnmetRequirement describes what a restarted node still has to do, such as "to be ready". It is empty once the node is
+// verified. oldPodUID identifies the pod that the restart replaces. Only signatures in blocks above the given height
+// count. A jailed validator only has to sync, because unjailing is a separate operation.
 func (vf *Verifier) UnmetRequirement(observed *census.Census, ordinal int, oldPodUID string, height int64) string {
 	validator, pod := observed.Get(ordinal), observed.NodeStates.ByOrdinal[ordinal].Pod
 	switch {
 	case pod == nil || pod.DeletionTimestamp != nil || string(pod.UID) == oldPodUID:
 		return "to get a new pod"
 	case validator == nil || validator.HasMovedKey() && !AwaitsIncomingKey(vf.session, ordinal):
-		// The key is in another network, so the pod may never be ready.
+		// The key is in another network, so the pod might never be ready, and nothing is required of it.
 		return ""
 	case !workload.IsReady(pod):
 		delete(vf.readyAtHeight, string(pod.UID))
@@ -161,8 +161,8 @@ func JailCountdownSuffix(restart *v1alpha1.Transition, height int64) string {
 	return fmt.Sprintf(" (%d blocks remain until the chain jails %s)", restart.JailHeight-height, jailed)
 }
 
-// ExitCodeBadSettings is the exit code of rollcall-node, the wrapper that starts the chain binary, after the node has
-// failed with changed settings.
+// ExitCodeBadSettings is an exit code of rollcall-node, the wrapper that starts the chain binary. It means that the
+// node has failed after a change of its settings. The container then restarts with the previous settings.
 const ExitCodeBadSettings = 78
 
 // ErrPreviousSettings reports that a node failed with changed settings, and runs with its previous settings again.

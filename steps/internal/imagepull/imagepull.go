@@ -1,5 +1,5 @@
-// Package imagepull pulls the images of a chain node's next pod on its Kubernetes node, before the current pod
-// stops. A validator then misses no blocks during a download, and does not stay down because of its registry. The
+// Package imagepull pulls the images of a chain node's next pod on its Kubernetes node, before the current pod stops. A
+// validator then misses no blocks during a download, and does not stay down if the image registry is unavailable. The
 // pull is done by a short-lived helper pod.
 package imagepull
 
@@ -25,14 +25,15 @@ type Scope int
 const (
 	// AlwaysPulled selects the images with the pull policy Always, which the kubelet pulls again at each start.
 	AlwaysPulled Scope = iota
-	// AllImages also selects the images that the Kubernetes node may not have cached. A dry run omits them: it would
-	// leave a tag in the cache, and the real run would then miss an image that was pushed to that tag later.
+	// AllImages also selects the images that the Kubernetes node may not have cached. A dry run does not pull those
+	// images. If it did, the Kubernetes node would cache the tag, and the real run would not notice a newer image that
+	// was pushed to the same tag in between.
 	AllImages
 )
 
 // Result is what Pull has found.
 type Result struct {
-	// Waited is true if Pull waited for a helper pod. The caller's earlier checks of the chain may then be outdated.
+	// Waited is true if Pull waited for a helper pod. The caller's earlier checks of the chain might then be outdated.
 	Waited bool
 	// Failure is nil unless there is evidence that an image cannot be pulled.
 	Failure *Failure
@@ -44,17 +45,18 @@ type Result struct {
 type Failure struct {
 	Ordinal      int
 	Image, Cause string
-	// CausedByTemplate is true if the next revision has introduced the image, or its credentials.
+	// CausedByTemplate is true if the new pod template has introduced the image, or has changed the credentials for
+	// pulling it.
 	CausedByTemplate bool
 	// OnlyForRollback is true if only a rollback would need the pull.
 	OnlyForRollback bool
 }
 
 // RestartError returns the error that refuses the restart.
-func (f *Failure) RestartError(units *workload.NodeStates) error {
-	node, title := units.ByOrdinal[f.Ordinal].Pod.Spec.NodeName, units.Layout.DisplayName(f.Ordinal)
+func (f *Failure) RestartError(nodeStates *workload.NodeStates) error {
+	node, displayName := nodeStates.ByOrdinal[f.Ordinal].Pod.Spec.NodeName, nodeStates.Layout.DisplayName(f.Ordinal)
 	if f.OnlyForRollback {
-		return fault.New(fault.Refused, "%s is not restarted, because Kubernetes node %s cannot pull image %s for a rollback", title, node,
+		return fault.New(fault.Refused, "%s is not restarted, because Kubernetes node %s cannot pull image %s for a rollback", displayName, node,
 			f.Image).
 			Because("%s", f.Cause).
 			WithAdvice("%s, then %s; to deploy the pod template without a rollback, run: %s",
@@ -62,19 +64,19 @@ func (f *Failure) RestartError(units *workload.NodeStates) error {
 					workload.Registry(f.Image)),
 				remedy.RunCommandAgain, remedy.Roll().WithParameter(operation.ParamNoRollback, true))
 	}
-	return fault.New(fault.Refused, "%s is not restarted, because Kubernetes node %s cannot pull image %s", title, node, f.Image).
+	return fault.New(fault.Refused, "%s is not restarted, because Kubernetes node %s cannot pull image %s", displayName, node, f.Image).
 		Because("%s", f.Cause).WithAdvice("%s; then %s", workload.PullFailureAdvice(f.Image), remedy.RunCommandAgain)
 }
 
 // Pull pulls the images that the restarts need, and then the images that their rollbacks would need. Each of these two
 // phases waits at most timeout. Pull creates no pod if there is nothing to pull, and does not need the network's lock.
 func Pull(
-	ctx context.Context, session *step.Session, units *workload.NodeStates, restarts []restartcheck.Restart, scope Scope, timeout time.Duration,
+	ctx context.Context, session *step.Session, nodeStates *workload.NodeStates, restarts []restartcheck.Restart, scope Scope, timeout time.Duration,
 ) (Result, error) {
 	if session.Common.DryRun {
 		scope = AlwaysPulled
 	}
-	p := &puller{session: session, units: units, timeout: timeout, startedKeys: map[string]bool{}}
+	p := &puller{session: session, units: nodeStates, timeout: timeout, startedKeys: map[string]bool{}}
 	if err := p.pullAndWait(ctx, restarts, scope); err != nil || p.Failure != nil {
 		return p.Result, err
 	}
@@ -91,24 +93,24 @@ func Pull(
 	return p.Result, err
 }
 
-// PullForHaltedRestart calls Pull for the pods that an upgrade or a recovery restarts on a halted chain. The pods get
-// the given image or, if image is empty, their current templates. It returns a fault.Config only on evidence that an
-// image cannot be pulled.
+// PullForHaltedRestart calls Pull for the pods that an upgrade or a recovery restarts on a halted chain. The new pods
+// will run the given image. If image is empty, they will run the images of their current pod templates. It returns a
+// fault.Config only on evidence that an image cannot be pulled.
 func PullForHaltedRestart(
-	ctx context.Context, session *step.Session, units *workload.NodeStates, ordinals roster.Ordinals, image string, timeout time.Duration,
+	ctx context.Context, session *step.Session, nodeStates *workload.NodeStates, ordinals roster.Ordinals, image string, timeout time.Duration,
 ) error {
-	facts := rollout.NewPlanner(session.Network, units)
+	planner := rollout.NewPlanner(session.Network, nodeStates)
 	var restarts []restartcheck.Restart
 	for _, o := range ordinals {
-		restarts = append(restarts, restartcheck.Restart{Ordinal: o, Revision: cmp.Or(facts.BaseForImage(o, image), units.ByOrdinal[o].TemplateRevision),
+		restarts = append(restarts, restartcheck.Restart{Ordinal: o, Revision: cmp.Or(planner.BaseForImage(o, image), nodeStates.ByOrdinal[o].TemplateRevision),
 			Image: image})
 	}
-	result, err := Pull(ctx, session, units, restarts, AllImages, timeout)
+	result, err := Pull(ctx, session, nodeStates, restarts, AllImages, timeout)
 	failure := result.Failure
 	if err != nil || failure == nil {
 		return err
 	}
-	return fault.New(fault.Config, "Kubernetes node %s cannot pull image %s for %s", units.ByOrdinal[failure.Ordinal].Pod.Spec.NodeName,
-		failure.Image, units.Layout.DisplayName(failure.Ordinal)).
+	return fault.New(fault.Config, "Kubernetes node %s cannot pull image %s for %s", nodeStates.ByOrdinal[failure.Ordinal].Pod.Spec.NodeName,
+		failure.Image, nodeStates.Layout.DisplayName(failure.Ordinal)).
 		Because("%s", failure.Cause).WithAdvice("%s; then %s", workload.PullFailureAdvice(failure.Image), remedy.RunCommandAgain)
 }

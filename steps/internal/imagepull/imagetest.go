@@ -20,7 +20,7 @@ import (
 // This file tests an upgrade's image in a helper pod, long before the upgrade. The periodic reconciliation starts the
 // test, and reads its result in a later pass.
 
-// ImageTest is the state of such a test. The zero value means that no test is possible now.
+// ImageTest is the state of the test of an upgrade's image. The zero value means that no test is possible now.
 type ImageTest struct {
 	Running, Passed bool
 	// Cause is why the image has failed the test; empty if it has not.
@@ -29,40 +29,42 @@ type ImageTest struct {
 
 // PollImageTest starts the test of an image on one validator's Kubernetes node, or returns the state of a running test.
 // It does not wait. The helper pod stays until EndImageTest, so that the kubelet retries a failed pull.
-func PollImageTest(ctx context.Context, session *step.Session, units *workload.NodeStates, image string) (ImageTest, error) {
-	host := imageTestHost(units)
+func PollImageTest(ctx context.Context, session *step.Session, nodeStates *workload.NodeStates, image string) (ImageTest, error) {
+	host := imageTestHost(nodeStates)
 	if len(host) == 0 {
 		return ImageTest{}, nil
 	}
-	pod, err := session.ClientsOf(host[0]).Kube.CoreV1().Pods(session.Clients.Namespace).Get(ctx, pullpod.NameForPod(units.ByOrdinal[host[0]].Pod),
+	pod, err := session.ClientsOf(host[0]).Kube.CoreV1().Pods(session.Clients.Namespace).Get(ctx, pullpod.NameForPod(nodeStates.ByOrdinal[host[0]].Pod),
 		metav1.GetOptions{})
 	switch {
-	case apierrors.IsNotFound(err):
+	case apierrors.IsNotFound(err): // there is no helper pod, so start the test below
 	case err != nil:
 		return ImageTest{}, err
 	case pod.Annotations[testedImageAnnotation] == "" && session.Now().Sub(pod.CreationTimestamp.Time) < otherHelperPodGracePeriod:
+		// The pod has the same name, but pulls images for a restart.
 		return ImageTest{}, nil
 	case pod.Annotations[testedImageAnnotation] == image:
 		passed, cause := pullpod.ImageTestResult(pod)
 		if rejected := !passed && cause == "" && pod.Status.Phase == corev1.PodFailed; !rejected {
 			return ImageTest{Running: !passed, Passed: passed, Cause: cause}, nil
 		}
-		deleteHelperPods(ctx, session, units, host) // the next reconciliation tries again
+		deleteHelperPods(ctx, session, nodeStates, host) // the pod has failed for a cause other than the image; the next reconciliation tries again
 		return ImageTest{}, nil
-	default:
-		deleteHelperPods(ctx, session, units, host)
+	default: // the pod tests another image, or was left behind by a run
+		deleteHelperPods(ctx, session, nodeStates, host)
 	}
-	err = startImageTest(ctx, session, units, host[0], image)
+	err = startImageTest(ctx, session, nodeStates, host[0], image)
 	return ImageTest{Running: err == nil}, err
 }
 
-// otherHelperPodGracePeriod is the age below which a helper pod that is not an image test is left alone. That pod may
-// belong to a run that waits for an upgrade without holding the network's lock.
+// otherHelperPodGracePeriod protects a helper pod that Pull has created, which has the same name as the pod of an image
+// test. Until the pod has this age, no test replaces it, because it might belong to a run that waits for an upgrade
+// without holding the network's lock.
 const otherHelperPodGracePeriod = 10 * time.Minute
 
 // EndImageTest deletes the helper pod of an image test.
-func EndImageTest(ctx context.Context, session *step.Session, units *workload.NodeStates) {
-	deleteHelperPods(ctx, session, units, imageTestHost(units))
+func EndImageTest(ctx context.Context, session *step.Session, nodeStates *workload.NodeStates) {
+	deleteHelperPods(ctx, session, nodeStates, imageTestHost(nodeStates))
 }
 
 // testedImageAnnotation stores the tested image, because an admission webhook may rewrite the container's image.
@@ -70,25 +72,25 @@ const testedImageAnnotation = "rollcall.dev/tried-image"
 
 // imageTestHost returns the validator on whose Kubernetes node the test runs: the first validator with a scheduled pod.
 // The result has one element, or none.
-func imageTestHost(units *workload.NodeStates) roster.Ordinals {
-	candidates := slices.DeleteFunc(units.ExpectedValidators(), func(o int) bool {
-		pod := units.ByOrdinal[o].Pod
+func imageTestHost(nodeStates *workload.NodeStates) roster.Ordinals {
+	candidates := slices.DeleteFunc(nodeStates.ExpectedValidators(), func(o int) bool {
+		pod := nodeStates.ByOrdinal[o].Pod
 		return pod == nil || pod.DeletionTimestamp != nil ||
-			pod.Spec.NodeName == "" || workload.IsKubernetesNodeLost(pod) || units.Layout.LacksPodTemplate(o)
+			pod.Spec.NodeName == "" || workload.IsKubernetesNodeLost(pod) || nodeStates.Layout.LacksPodTemplate(o)
 	})
 	return candidates[:min(1, len(candidates))]
 }
 
-func startImageTest(ctx context.Context, session *step.Session, units *workload.NodeStates, ordinal int, image string) error {
+func startImageTest(ctx context.Context, session *step.Session, nodeStates *workload.NodeStates, ordinal int, image string) error {
 	settings, err := helperpod.Parse(session.Common.HelperPods)
 	if err != nil {
 		return err
 	}
-	set, err := workload.StatefulSetOf(ctx, session.Clients, units.Layout, ordinal)
+	set, err := workload.StatefulSetOf(ctx, session.Clients, nodeStates.Layout, ordinal)
 	if err != nil {
 		return err
 	}
-	pod := pullpod.NewImageTest(units.ByOrdinal[ordinal].Pod, &set.Spec.Template.Spec, workload.TemplateNodeContainer(set), image)
+	pod := pullpod.NewImageTest(nodeStates.ByOrdinal[ordinal].Pod, &set.Spec.Template.Spec, workload.TemplateNodeContainer(set), image)
 	pod.Annotations[testedImageAnnotation] = image
 	settings.ApplyToPullPod(pod)
 	_, err = session.ClientsOf(ordinal).Kube.CoreV1().Pods(session.Clients.Namespace).Create(ctx, pod,

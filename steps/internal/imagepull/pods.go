@@ -27,11 +27,11 @@ import (
 )
 
 const (
-	// kubeletReportTimeout is how long a kubelet may take to report on a new pod.
+	// kubeletReportTimeout is how long to wait for the kubelet's first container status of a helper pod.
 	kubeletReportTimeout = 30 * time.Second
-	// registryOutageTimeout is how long the pull of a cached image may keep failing. It includes the kubelet's first
-	// retry. It does not apply to a new image, because the pod keeps reporting the previous error while a long download
-	// is in progress.
+	// registryOutageTimeout is how long pull errors are tolerated for an image that the Kubernetes node has cached. It
+	// is long enough for the kubelet's first retry. It does not apply to an image that must be downloaded: while a
+	// retry downloads it, which can take long, the pod keeps reporting the error of the previous attempt.
 	registryOutageTimeout = 20 * time.Second
 )
 
@@ -88,24 +88,24 @@ func (p *puller) pullAndWait(ctx context.Context, restarts []restartcheck.Restar
 // startHelperPods creates one pod for each Kubernetes node, list of images and set of credentials.
 func (p *puller) startHelperPods(ctx context.Context, restarts []restartcheck.Restart, scope Scope) (started []*helperPull, _ error) {
 	for _, restart := range restarts {
-		unit := p.units.ByOrdinal[restart.Ordinal]
-		if unit.Pod == nil || unit.Pod.DeletionTimestamp != nil ||
-			unit.Pod.Spec.NodeName == "" || p.session.Layout.LacksPodTemplate(restart.Ordinal) {
+		nodeState := p.units.ByOrdinal[restart.Ordinal]
+		if nodeState.Pod == nil || nodeState.Pod.DeletionTimestamp != nil ||
+			nodeState.Pod.Spec.NodeName == "" || p.session.Layout.LacksPodTemplate(restart.Ordinal) {
 			continue
 		}
 		required, err := findRequiredImages(ctx, p.session.RestartChecker(p.units), restart, scope)
 		if err != nil {
 			return started, err
 		}
-		if len(required.images()) == 0 || p.startedKeys[required.key(unit)] {
+		if len(required.images()) == 0 || p.startedKeys[required.key(nodeState)] {
 			continue
 		}
-		p.startedKeys[required.key(unit)] = true
+		p.startedKeys[required.key(nodeState)] = true
 		pod, err := p.createHelperPod(ctx, required)
 		if err != nil {
 			return started, err
 		}
-		p.session.Log.Info("pulling "+strings.Join(required.images(), ", "), "node", unit.Pod.Spec.NodeName)
+		p.session.Log.Info("pulling "+strings.Join(required.images(), ", "), "node", nodeState.Pod.Spec.NodeName)
 		started = append(started, &helperPull{requiredImages: required, name: pod.Name, uid: pod.UID})
 	}
 	return started, nil
@@ -123,8 +123,9 @@ func (p *puller) createHelperPod(ctx context.Context, required requiredImages) (
 	settings.ApplyToPullPod(pod)
 	options := metav1.CreateOptions{FieldManager: fieldmanager.RollcallName}
 	created, err := p.podClient(required.ordinal).Create(ctx, pod, options)
-	// The existing pod was left by an image test (see PollImageTest) or a killed run, and is replaced. A dry run keeps
-	// the pod, because a dry run does not hold the network's lock, and the pod may belong to an active run.
+	// If a pod with this name exists, an image test (see PollImageTest) or a killed run has left it, so replace it. A
+	// dry run keeps the pod, because a dry run does not hold the network's lock, and the pod might belong to an active
+	// run.
 	if apierrors.IsAlreadyExists(err) && !p.session.Common.DryRun {
 		deleteHelperPods(ctx, p.session, p.units, roster.Ordinals{required.ordinal})
 		return p.podClient(required.ordinal).Create(ctx, pod, options)
@@ -132,7 +133,8 @@ func (p *puller) createHelperPod(ctx context.Context, required requiredImages) (
 	return created, err
 }
 
-// deleteOwnHelperPods deletes the helper pods of this call by UID, because a real run may have replaced a dry run's pod.
+// deleteOwnHelperPods deletes the helper pods of this call by UID, because a real run might have replaced a dry run's
+// pod.
 func (p *puller) deleteOwnHelperPods(ctx context.Context, pulls []*helperPull) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), kube.RequestTimeout)
 	defer cancel()
@@ -144,11 +146,12 @@ func (p *puller) deleteOwnHelperPods(ctx context.Context, pulls []*helperPull) {
 
 // deleteHelperPods deletes the helper pods of the given chain nodes. It ignores errors, because Kubernetes
 // garbage-collects a remaining helper pod together with the chain node's pod.
-func deleteHelperPods(ctx context.Context, session *step.Session, units *workload.NodeStates, ordinals roster.Ordinals) {
+func deleteHelperPods(ctx context.Context, session *step.Session, nodeStates *workload.NodeStates, ordinals roster.Ordinals) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), kube.RequestTimeout)
 	defer cancel()
 	for _, o := range ordinals {
-		_ = session.ClientsOf(o).Kube.CoreV1().Pods(session.Clients.Namespace).Delete(ctx, pullpod.NameForPod(units.ByOrdinal[o].Pod), metav1.DeleteOptions{})
+		_ = session.ClientsOf(o).Kube.CoreV1().Pods(session.Clients.Namespace).Delete(ctx, pullpod.NameForPod(nodeStates.ByOrdinal[o].Pod),
+			metav1.DeleteOptions{})
 	}
 }
 
@@ -173,8 +176,9 @@ func (p *puller) awaitPulls(ctx context.Context, started []*helperPull) error {
 	for _, pull := range unfinished {
 		p.Failure = cmp.Or(p.Failure, pull.failure)
 	}
-	// A pull that hangs counts as a failure, because the next pod and a rollback would hang on it too. The exception is
-	// a short timeout, as is used just before an upgrade: a healthy pull may also exceed it.
+	// A pull that hangs counts as a failure, because the next pod and a rollback would hang on it too. This does not
+	// apply if p.timeout is short, as it is just before an upgrade, because even a healthy pull might exceed that
+	// timeout.
 	i := slices.IndexFunc(unfinished, func(pull *helperPull) bool { return len(pull.pulledAlways) > 0 })
 	if p.Failure == nil && i >= 0 && p.timeout >= kubeletReportTimeout {
 		p.Failure = &Failure{Ordinal: unfinished[i].ordinal, Image: unfinished[i].pulledAlways[0],
@@ -209,7 +213,9 @@ func (p *puller) poll(ctx context.Context, pull *helperPull, age time.Duration) 
 	if pull.failure == nil {
 		pull.failingSince = time.Now()
 	}
-	if pull.failure == nil || diagnosis.Persistence != workload.ProblemUnknown { // a back-off may not repeat the cause
+	// Do not overwrite a known cause with a vague one: the message of ImagePullBackOff does not always repeat the
+	// cause.
+	if pull.failure == nil || diagnosis.Persistence != workload.ProblemUnknown {
 		image := cmp.Or(workload.UnpullableImage(pod), pull.images()[0])
 		pull.failure = &Failure{Ordinal: pull.ordinal, Image: image, Cause: diagnosis.Text,
 			CausedByTemplate: pull.isNewInRevision(image)}

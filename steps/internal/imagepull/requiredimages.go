@@ -16,8 +16,8 @@ type requiredImages struct {
 	ordinal int
 	// nextSpec is the spec of that pod, including the containers that admission webhooks have added to the current pod.
 	nextSpec *corev1.PodSpec
-	// pulledAlways are the images that the kubelet pulls at each start. imagesPulledOnce are the images that it must pull
-	// now, and then finds in its cache.
+	// pulledAlways are the images that the kubelet pulls at each start. pulledOnce are the images that it must pull
+	// now, and finds in its cache afterwards.
 	pulledAlways, pulledOnce []string
 }
 
@@ -28,17 +28,17 @@ func (r requiredImages) images() []string {
 }
 
 // key is equal for all chain nodes whose images a single helper pod can pull.
-func (r requiredImages) key(unit workload.NodeState) string {
-	return fmt.Sprint(unit.Cluster, "/", unit.Pod.Spec.NodeName, r.images(), workload.AlwaysPulledImages(r.nextSpec), r.nextSpec.ServiceAccountName,
+func (r requiredImages) key(nodeState workload.NodeState) string {
+	return fmt.Sprint(nodeState.Cluster, "/", nodeState.Pod.Spec.NodeName, r.images(), workload.AlwaysPulledImages(r.nextSpec), r.nextSpec.ServiceAccountName,
 		r.nextSpec.ImagePullSecrets)
 }
 
-// findRequiredImages compares a chain node's pod with its replacement, and returns the images to pull. It sends no
-// request if the replacement is identical, and starts from cached images.
+// findRequiredImages compares a chain node's pod with its replacement, and returns the images to pull. It sends no API
+// request if the replacement has the same spec and no image with the pull policy Always.
 func findRequiredImages(ctx context.Context, checks restartcheck.Checker, restart restartcheck.Restart, scope Scope) (requiredImages, error) {
-	unit, required := checks.NodeStates.ByOrdinal[restart.Ordinal], requiredImages{ordinal: restart.Ordinal}
-	current := &unit.Pod.Spec
-	podChanges := restart.Revision != unit.PodRevision || restart.Image != ""
+	nodeState, required := checks.NodeStates.ByOrdinal[restart.Ordinal], requiredImages{ordinal: restart.Ordinal}
+	current := &nodeState.Pod.Spec
+	podChanges := restart.Revision != nodeState.PodRevision || restart.Image != ""
 	if !podChanges && len(workload.AlwaysPulledImages(current)) == 0 {
 		return required, nil
 	}
@@ -48,16 +48,16 @@ func findRequiredImages(ctx context.Context, checks restartcheck.Checker, restar
 	}
 	required.nextSpec = &workload.WithImage(template, restart.Image).Spec
 	currentTemplate := &template.Spec
-	if restart.Revision != unit.PodRevision {
+	if restart.Revision != nodeState.PodRevision {
 		currentTemplate = required.nextSpec // the fallback, if Kubernetes has pruned the current pod's revision
-		if revision, err := checks.PodFromRevision(ctx, restart.Ordinal, unit.PodRevision); err == nil {
+		if revision, err := checks.PodFromRevision(ctx, restart.Ordinal, nodeState.PodRevision); err == nil {
 			currentTemplate = &revision.Spec
 		}
 	}
 	addInjected(required.nextSpec, current, currentTemplate)
-	// Images with the policy Always are tested only for a running node, because a node that is down loses nothing by a
-	// restart.
-	if workload.NodeContainerStatus(unit.Pod).State.Running != nil {
+	// Images with the policy Always are tested only for a running chain node, because a chain node that is down loses
+	// nothing by a restart.
+	if workload.NodeContainerStatus(nodeState.Pod).State.Running != nil {
 		required.pulledAlways = imagesPulledAlways(required.nextSpec, current)
 	}
 	if podChanges && scope == AllImages {
@@ -88,8 +88,9 @@ func hasContainer(spec *corev1.PodSpec, name string) bool {
 	return slices.ContainsFunc(slices.Concat(spec.InitContainers, spec.Containers), func(c corev1.Container) bool { return c.Name == name })
 }
 
-// imagesPulledAlways returns the images with the pull policy Always in the next pod or in the current one. An admission
-// plugin such as AlwaysPullImages may have set the policy, and then sets it for the helper pod too.
+// imagesPulledAlways returns the images with the pull policy Always in the next pod or in the current one. The current
+// pod counts because an admission plugin such as AlwaysPullImages might have set its policy. That plugin would set the
+// policy of the next pod, and of the helper pod that pulls the images, too.
 func imagesPulledAlways(next, current *corev1.PodSpec) (images []string) {
 	for _, container := range slices.Concat(next.InitContainers, next.Containers) {
 		currentPullsAlways := slices.ContainsFunc(current.Containers, func(running corev1.Container) bool {
@@ -115,7 +116,8 @@ func imagesPulledOnce(next, current, currentTemplate, nextTemplate *corev1.PodSp
 }
 
 // isNewInRevision reports whether the next revision has introduced an image whose pull has failed. An image that is in
-// neither list counts as new if there are any new images, because an admission webhook may have renamed it.
+// neither pulledOnce nor pulledAlways was probably renamed by an admission webhook. It counts as new if the revision
+// has any new image.
 func (r requiredImages) isNewInRevision(image string) bool {
 	return slices.Contains(r.pulledOnce, image) || len(r.pulledOnce) > 0 && !slices.Contains(r.pulledAlways, image)
 }

@@ -19,13 +19,14 @@ import (
 // This file executes the destination's part of a handover between two ValidatorNetworks, in which a validator's
 // consensus key moves from a source network to this network.
 
-// runArrival executes one of the destination's two stages, each of which is a run of its own. Floor, the minimum
-// signing height, selects the stage. The source network prints that height when it has stopped using the key.
+// runArrival executes one of the destination's two stages, each of which is a run of its own. MinSigningHeight selects
+// the stage. The source network prints that height when it has stopped using the key; the key must sign here only above
+// it.
 //
-// While Floor is 0, the source still signs, and the chain node here only syncs, with a temporary key. Once the user
-// passes the height, the node restarts with the validator's real key.
+// While MinSigningHeight is 0, the source still signs, and the chain node here only syncs, with a temporary key. Once
+// the user passes the height, the node restarts with the validator's real key.
 func (m *keyHandover) runArrival(ctx context.Context) (step.Result, error) {
-	title, name := m.session.Layout.DisplayName(m.Ordinal), m.session.Layout.Name(m.Ordinal)
+	displayName, name := m.session.Layout.DisplayName(m.Ordinal), m.session.Layout.Name(m.Ordinal)
 	if m.MinSigningHeight == 0 {
 		if err := m.runWithTemporaryKey(ctx); err != nil {
 			return step.Result{}, err
@@ -34,12 +35,12 @@ func (m *keyHandover) runArrival(ctx context.Context) (step.Result, error) {
 		secondStage := remedy.Handover(name).WithParameter(operation.ParamSide, "in").WithParameter(operation.ParamFloor, "N")
 		return step.ResultWithAdvice(remedy.New(
 			"%s runs with a temporary key and is synced; release the key in the source network (%s), put it into the Secret, then run in this network: %s",
-			title, releaseInSource, secondStage)), nil
+			displayName, releaseInSource, secondStage)), nil
 	}
 	// The plan step has already recorded the pending handover and the key in the status.
 	//
-	// If the key is returning to this network, the reconcile step may have stopped the validator's own StatefulSet
-	// meanwhile.
+	// If the validator has a StatefulSet of its own, make sure that it is scaled up. The key might have left this
+	// network earlier, in which case the periodic reconciliation might have scaled the StatefulSet to zero.
 	if m.session.Layout.HasNamedValidators() {
 		if err := gate.StartNode(ctx, m.session, admission.Move, m.Ordinal); err != nil {
 			return step.Result{}, err
@@ -48,7 +49,7 @@ func (m *keyHandover) runArrival(ctx context.Context) (step.Result, error) {
 	if err := m.restartWithKey(ctx, m.Ordinal); err != nil {
 		return step.Result{}, err
 	}
-	return m.verifyAndReport(ctx, title+" now signs in this network")
+	return m.verifyAndReport(ctx, displayName+" now signs in this network")
 }
 
 // runWithTemporaryKey waits until the node runs with a temporary key, and has caught up.

@@ -25,8 +25,8 @@ import (
 // has already installed a second chain node there, which must be synced but must not have the validator's private key.
 
 // checkDestination returns an error if the new chain node could not take over immediately, or could sign before the
-// node in the source cluster has stopped. sourceState is the observed state of the pods and the chain, with the
-// validator in its current cluster. move is the status record that describes the move.
+// node in the source cluster has stopped. sourceState is the observed state of the pods and the chain, in which the
+// validator is represented by its node in the source cluster. move is the status record that describes the move.
 func checkDestination(ctx context.Context, s *step.Session, sourceState *census.Census, ordinal int, move *v1alpha1.Transition) error {
 	if control.Disabled("move-destination") {
 		return nil
@@ -77,7 +77,8 @@ func checkDestinationNode(ctx context.Context, s *step.Session, observed *census
 	}
 	// Judge the node by the key in the destination's Secret, which may be a temporary key.
 	validator.Identity.Address = id.Address
-	// An upgrade changes only the chain nodes in status.roster, so this node may have missed an upgrade.
+	// An upgrade changes only the chain nodes in status.roster. The new node is not listed there yet, so it might have
+	// missed an upgrade.
 	if missedUpgrade := rollout.UpgradeThatOutdatesPod(s.Network, observed.NodeStates.ByOrdinal[ordinal]); missedUpgrade != nil {
 		return fault.New(fault.Refused, "the new node of %s has the binary from before upgrade %q", observed.DisplayName(ordinal), missedUpgrade.Name).
 			WithAdvice("give its StatefulSet the upgraded pod template, delete its pod, and once it is synced, run: %s",
@@ -100,16 +101,16 @@ func checkDestinationNode(ctx context.Context, s *step.Session, observed *census
 // checkNodeHasNoPrivateKey is called for a new chain node that reports the validator's consensus address. That is
 // acceptable only if the node gets its signatures from a remote signer, and has not loaded the private key itself.
 func checkNodeHasNoPrivateKey(ctx context.Context, s *step.Session, validator census.Validator, usesRemoteSigner bool) error {
-	report, title := gate.KeyLoaded, s.Layout.DisplayName(validator.Ordinal)
+	keyState, displayName := gate.KeyLoaded, s.Layout.DisplayName(validator.Ordinal)
 	if usesRemoteSigner {
-		report = gate.ReadKeyState(ctx, s, validator.Pod)
+		keyState = gate.ReadKeyState(ctx, s, validator.Pod)
 	}
-	switch report {
+	switch keyState {
 	case gate.KeyLoaded:
-		return fault.New(fault.Refused, "the new node of %s already runs with the private key, and can double-sign", title).
+		return fault.New(fault.Refused, "the new node of %s already runs with the private key, and can double-sign", displayName).
 			WithAdvice("delete its pod now, and remove any copy of the key from its volume")
 	case gate.KeyReportLost:
-		return fault.New(fault.Refused, "the rotated log of the new node of %s does not show whether it has the private key", title).
+		return fault.New(fault.Refused, "the rotated log of the new node of %s does not show whether it has the private key", displayName).
 			WithAdvice("delete its pod, and %s", remedy.RunCommandAgain)
 	}
 	return nil
@@ -123,16 +124,16 @@ func checkDestinationKeys(
 ) error {
 	_, inUse := observed.ConsensusSet.Find(id.Address)
 	inUse = inUse || slices.ContainsFunc(observed.Validators, func(other census.Validator) bool { return other.Identity.Address == id.Address })
-	switch title := observed.DisplayName(validator.Ordinal); {
+	switch displayName := observed.DisplayName(validator.Ordinal); {
 	case usesRemoteSigner && (!secretKeys.HasRemoteSigner || id.Address != validator.Identity.Address):
-		return fault.New(fault.Config, "%s must hold only the public key of %s, which has a remote signer", secretKeys.Source, title).
+		return fault.New(fault.Config, "%s must hold only the public key of %s, which has a remote signer", secretKeys.Source, displayName).
 			WithAdvice("copy the source's Secret, and delete the new pod")
 	case !usesRemoteSigner && (secretKeys.HasRemoteSigner || inUse):
-		return fault.New(fault.Config, "%s must hold a temporary consensus key until the source has released the key of %s", secretKeys.Source, title).
+		return fault.New(fault.Config, "%s must hold a temporary consensus key until the source has released the key of %s", secretKeys.Source, displayName).
 			WithAdvice("put a new private key into the Secret, and delete the new pod")
 	case id.Operator != "" && id.Operator != validator.Identity.Operator:
 		return fault.New(fault.Config, "%s holds the key of operator %s, but %s belongs to %s",
-			secretKeys.Source, id.Operator, title, validator.Identity.Operator).
+			secretKeys.Source, id.Operator, displayName, validator.Identity.Operator).
 			WithAdvice("copy the operator key from the source's Secret")
 	}
 	return nil

@@ -38,7 +38,8 @@ func Finish(ctx context.Context, s *step.Session, runner *restart.Runner, batch 
 	case gate.OldPodStillExists(current, pending) && pending.Side == plan.SideIn:
 		// The key is arriving from another network, and the pod has not been restarted with it yet. The earlier run's
 		// double-sign check is out of date by now, so the user must repeat the command.
-		repeat := remedy.Handover(h.session.Layout.Name(ordinal)).WithParameter(operation.ParamSide, "in").WithParameter(operation.ParamFloor, pending.MinSigningHeight)
+		repeat := remedy.Handover(h.session.Layout.Name(ordinal)).WithParameter(operation.ParamSide, "in").
+			WithParameter(operation.ParamFloor, pending.MinSigningHeight)
 		return step.NeedsUser(roster.Ordinals{ordinal},
 			fault.New(fault.Refused, "%s has not been restarted with its key", h.session.Layout.DisplayName(ordinal)).WithAdvice("run: %s", repeat))
 	case gate.OldPodStillExists(current, pending):
@@ -52,8 +53,10 @@ func Finish(ctx context.Context, s *step.Session, runner *restart.Runner, batch 
 	return h.verifyNewSigner(ctx, ordinal)
 }
 
-// AwaitsRelease reports whether a handover has removed a validator's key from its pod, and has not asked the user to
-// start the new signer yet. The validator's chain node does not sync in that state.
+// AwaitsRelease reports whether a handover is in the middle of the release: the validator's pod has been restarted
+// without the key, but the key is not yet known to have stopped voting. The user has therefore not been asked to start
+// the new signer, and the chain node, which has no signer, does not sync. The result is false for a handover that has
+// stopped because it needs the user's help (Stalled).
 func (h *Handover) AwaitsRelease(ordinal int, current workload.NodeState) bool {
 	pending := h.PendingTransition(ordinal)
 	keyRemoved := pending.AwaitsRelease() && pending.Side != plan.SideIn
@@ -70,7 +73,7 @@ func (h *Handover) ResumeRelease(ctx context.Context, ordinal int) error {
 	noOtherStatusChange := func(*v1alpha1.ValidatorNetwork, int64) {}
 	_, err := h.releaseKey(ctx, ordinal, defaultReleaseTimeout, noOtherStatusChange)
 	if err == nil && movesToOtherNetwork {
-		fenceSource(ctx, h.session, ordinal)
+		fenceSource(ctx, h.session, ordinal) // keep the old StatefulSet from starting a pod again
 	}
 	return err
 }

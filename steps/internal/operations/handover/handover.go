@@ -1,9 +1,10 @@
 // Package handover checks, plans, executes and finishes the move of a validator's consensus key to another signer,
 // Kubernetes cluster or network.
 //
-// The source first releases the key: its signer stops, and the key is seen not to vote for a number of blocks. The
-// chain's height at that moment is the minimum signing height of the new signer, called Floor in the code. A handover
-// in progress is recorded in the ValidatorNetwork's status as a Transition, so that a later run can finish it.
+// The previous signer first releases the key: it stops, and the key is seen not to vote for a number of blocks. The
+// chain's height at that moment is the minimum signing height of the new signer (MinSigningHeight), which the user sees
+// as "floor". A handover in progress is recorded in the ValidatorNetwork's status as a Transition, so that a later run
+// can finish it.
 package handover
 
 import (
@@ -50,9 +51,9 @@ func Run(ctx context.Context, s *step.Session, timeouts readiness.Patience, rele
 	if m.Side == plan.SideIn { // the key arrives from another network
 		return m.runArrival(ctx)
 	}
-	// The key moves to a remote signer, or out to another network. A key that has already moved out has nothing left to
-	// record.
-	title := s.Layout.DisplayName(m.Ordinal)
+	// The key moves to a remote signer, or out to another network. Record the start of the handover, unless an earlier
+	// attempt has already released the key to another network, which leaves nothing to do here.
+	displayName := s.Layout.DisplayName(m.Ordinal)
 	if m.Side != plan.SideOut || m.MinSigningHeight == 0 {
 		if err := m.recordStart(ctx); err != nil {
 			return step.Result{}, err
@@ -71,12 +72,12 @@ func Run(ctx context.Context, s *step.Session, timeouts readiness.Patience, rele
 		}
 	}
 	if m.Side == plan.SideOut {
-		fenceSource(ctx, s, m.Ordinal)
-		res := step.ResultWithAdvice(releasedMessage(title, m.MinSigningHeight))
+		fenceSource(ctx, s, m.Ordinal) // keep the old StatefulSet from starting a pod again
+		res := step.ResultWithAdvice(releasedMessage(displayName, m.MinSigningHeight))
 		res.Outputs = m.outputs()
 		return res, nil
 	}
-	return m.verifyAndReport(ctx, title+" signs with its new signer")
+	return m.verifyAndReport(ctx, displayName+" signs with its new signer")
 }
 
 // keyHandover moves the key of one validator to another signer or network.
@@ -98,8 +99,9 @@ func (m *keyHandover) recordStart(ctx context.Context) error {
 		return err
 	}
 	entry, pending := network.RosterEntryOf(m.session.Network, m.Ordinal), network.TransitionOf(m.session.Network, m.Ordinal)
-	// A release that has stalled, which means that it needed the user's help, starts over with another restart of the
-	// pod. That is not possible if the pod has missed a chain upgrade, because only the upgrade may then replace it.
+	// If an earlier release has stopped because it needed the user's help (Stalled), start over with another restart of
+	// the pod. That is not possible if the pod has missed a chain upgrade, because only the upgrade operation is
+	// allowed to replace such a pod.
 	canRestartPod := m.MinSigningHeight == 0 && rollout.UpgradeThatOutdatesPod(m.session.Network, workloads.ByOrdinal[m.Ordinal]) == nil
 	sameStage := pending != nil && pending.Kind == v1alpha1.TransitionHandover && pending.MinSigningHeight == m.MinSigningHeight
 	if !sameStage || (pending.Stalled != "" && canRestartPod) {
@@ -116,7 +118,8 @@ func (m *keyHandover) recordStart(ctx context.Context) error {
 			return err
 		}
 		// Check that the chain keeps its quorum without this validator. The plan step has already passed this check, so
-		// a failure may only mean that another validator has missed a vote. Wait for the quorum instead of failing.
+		// a failure now might just mean that another validator has missed one vote. Wait for the quorum instead of
+		// failing.
 		if plan.CheckRestart(m.session.Network, observed, m.Ordinal) != nil {
 			alreadyStoppedSigning := func(context.Context) bool { return false }
 			if err := m.AwaitQuorumWithout(ctx, m.Ordinal, alreadyStoppedSigning); err != nil {
@@ -124,8 +127,9 @@ func (m *keyHandover) recordStart(ctx context.Context) error {
 			}
 			observed = m.LastCensus
 		}
-		// Record the height at which the validator would be jailed for downtime. That deadline shortens the pod's
-		// termination grace period, during which the validator would miss more blocks.
+		// Record the height at which the validator would be jailed for downtime. If that height is near, the pod is
+		// deleted with a shorter termination grace period, because the validator misses blocks while its pod
+		// terminates.
 		blocksUntilJail, err := gate.JailBudget(ctx, m.session, observed, observed.Get(m.Ordinal))
 		if err != nil {
 			return err

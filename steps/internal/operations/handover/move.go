@@ -28,7 +28,8 @@ import (
 // Second, the entry's cluster is ToCluster. The user puts the key into the destination's Secret. If the validator has a
 // remote signer, the source's chain node is stopped instead.
 //
-// Third, the Transition's Side is "in". The key has been accepted, and the destination's pod restarts with it.
+// Third, the Transition's Side is "in". Rollcall has verified the key in the destination's Secret, and the
+// destination's pod restarts with it.
 //
 // A cancelled move has the source as both ToCluster and FromCluster, and continues at the second stage.
 
@@ -40,18 +41,18 @@ type clusterMove struct {
 
 // runClusterMove continues the move that the plan step has recorded.
 func (h *Handover) runClusterMove(ctx context.Context, planned plan.KeyHandover, releaseTimeout step.WaitLimit) (step.Result, error) {
-	m, title := clusterMove{h, planned.Ordinal}, h.session.Layout.DisplayName(planned.Ordinal)
-	if network.ClusterMoveOf(h.session.Network, m.ordinal) != nil { // otherwise an earlier attempt of the step has ended it
+	m, displayName := clusterMove{h, planned.Ordinal}, h.session.Layout.DisplayName(planned.Ordinal)
+	if network.ClusterMoveOf(h.session.Network, m.ordinal) != nil { // otherwise an earlier attempt of the step has ended the move
 		message, err := m.runStages(ctx, releaseTimeout)
 		if err != nil || h.session.Layout.Cluster(m.ordinal) == planned.ToCluster {
 			return step.ResultWithAdvice(message), err
 		}
 	}
 	if h.session.Layout.Cluster(m.ordinal) != planned.ToCluster {
-		return step.Result{}, fault.New(fault.Refused, "the move of %s was called off", title).
+		return step.Result{}, fault.New(fault.Refused, "the move of %s was called off", displayName).
 			WithAdvice("run: %s", moveCommand(h.session, m.ordinal, planned.ToCluster))
 	}
-	return step.Result{Message: title + " runs in cluster " + planned.ToCluster}, nil
+	return step.Result{Message: displayName + " runs in cluster " + planned.ToCluster}, nil
 }
 
 // finish continues the move of an earlier run.
@@ -97,11 +98,11 @@ func (m clusterMove) runStages(ctx context.Context, releaseTimeout step.WaitLimi
 
 // successMessage describes the finished move, and tells the user what remains to be done.
 func (m clusterMove) successMessage(finished *v1alpha1.Transition, sourceStopped bool) remedy.Advice {
-	title, statefulSet := m.session.Layout.DisplayName(m.ordinal), m.session.Layout.StatefulSetName(m.ordinal)
-	message := remedy.New("%s now signs in cluster %s", title, finished.ToCluster)
+	displayName, statefulSet := m.session.Layout.DisplayName(m.ordinal), m.session.Layout.StatefulSetName(m.ordinal)
+	message := remedy.New("%s now signs in cluster %s", displayName, finished.ToCluster)
 	if m.LastCensus.Get(m.ordinal).SetEntry == nil {
 		message = remedy.New("%s now runs in cluster %s, but is not in consensus (%s)",
-			title, finished.ToCluster, remedy.Unjail(m.session.Layout.Name(m.ordinal)))
+			displayName, finished.ToCluster, remedy.Unjail(m.session.Layout.Name(m.ordinal)))
 	}
 	switch {
 	case finished.FromCluster == finished.ToCluster:
@@ -113,8 +114,8 @@ func (m clusterMove) successMessage(finished *v1alpha1.Transition, sourceStopped
 		message, finished.FromCluster, statefulSet)
 }
 
-// verifySigning completes the move once the validator signs. If the validator does not sign, it replaces the advice
-// that is recorded for an ordinary restart with advice for a move.
+// verifySigning completes the move once the validator signs. If the validator does not sign, VerifyOrRollBack records
+// advice that suits an ordinary restart. verifySigning then replaces it with advice for a move.
 func (m clusterMove) verifySigning(ctx context.Context) error {
 	err := m.VerifyOrRollBack(ctx, roster.Ordinals{m.ordinal}, nil)
 	if pending := m.PendingTransition(m.ordinal); err != nil && pending != nil && pending.Stalled != "" {
@@ -159,8 +160,8 @@ func (m clusterMove) recordTransition(ctx context.Context, next *v1alpha1.Transi
 		network.SetTransition(vnet, m.ordinal, next)
 		if next.MinSigningHeight > 0 {
 			entry := network.RosterEntryOf(vnet, m.ordinal)
-			// Until the destination has accepted the key, the entry is marked as having a remote signer. That mark is
-			// used for every released key, and keeps any run from restarting a pod with the private key.
+			// Until the third stage, set RemoteSigner even for a validator without a remote signer. Rollcall sets that
+			// field for every released key, because no run restarts a pod with a private key while the field is set.
 			entry.Cluster = next.ToCluster
 			entry.RemoteSigner = next.RemoteSigner || next.Side != plan.SideIn
 		}
@@ -173,8 +174,8 @@ func (m clusterMove) recordTransition(ctx context.Context, next *v1alpha1.Transi
 
 // useCluster makes a session look for a validator's workload, Secret and chain node in the given cluster.
 func useCluster(s *step.Session, ordinal int, cluster string) error {
-	// s.Use rebuilds s.Order from the ValidatorNetwork, which lacks the validators that this run removes. The new value
-	// is therefore derived from the current s.Order, and assigned afterwards.
+	// s.UseNetwork rebuilds s.Layout from the ValidatorNetwork, which lacks the validators that this run removes. To
+	// keep them, derive the new layout from the current s.Layout, and assign it after that call.
 	vnet, layout := s.Network.DeepCopy(), s.Layout.WithValidatorInCluster(ordinal, cluster)
 	network.RosterEntryOf(vnet, ordinal).Cluster = cluster
 	err := s.UseNetwork(vnet)
@@ -208,15 +209,17 @@ func (m clusterMove) stopChainNode(ctx context.Context, s *step.Session) error {
 		restartTimeout, m.Timeouts.ReadyPoll, func(ctx context.Context) (step.PollResult, error) {
 			workloads, err := s.Workload.List(ctx)
 			if err != nil && m.PendingTransition(m.ordinal).RemoteSigner {
-				return step.Done(), nil // stop waiting: the validator may be missing blocks, so the caller must check its signatures now
+				// Do not wait for an unreadable cluster. The validator might be missing blocks, so the caller must
+				// check its signatures now.
+				return step.Done(), nil
 			}
 			isGone := err == nil && workloads.ByOrdinal[m.ordinal].Pod == nil && !workloads.ByOrdinal[m.ordinal].ExpectsPod
 			return step.DoneIf(isGone, "its termination"), err
 		})
 }
 
-// moveTransition returns a copy of a move's Transition that names no pod to replace, and that keeps the workload's
-// current revision of the pod template.
+// moveTransition returns a new Transition with the key, the clusters and the heights of original. The result names no
+// pod to replace, and keeps the revision of the pod template that current has.
 func moveTransition(original v1alpha1.Transition, current workload.NodeState) *v1alpha1.Transition {
 	revision := cmp.Or(current.PodRevision, current.NextPodRevision)
 	return &v1alpha1.Transition{

@@ -20,9 +20,10 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
-// This file moves a validator to another Kubernetes cluster if its private key is in its Secret. The source cluster
-// first releases the key: its pod stops signing, and the key is seen not to vote for plan.UnsignedBlocksBeforeHandover blocks. The user then
-// puts the key into the destination's Secret. The progress is recorded in the status as a Transition.
+// This file moves a validator to another Kubernetes cluster. It covers validators whose private key is in a Secret,
+// rather than in a remote signer. The source cluster first releases the key: its pod stops signing, and the key is seen
+// not to vote for plan.UnsignedBlocksBeforeHandover blocks. The user then puts the key into the destination's Secret.
+// The progress is recorded in the status as a Transition.
 
 // destinationTimeout is how long a move waits for an unreachable destination cluster after the key was released.
 const destinationTimeout = 10 * time.Second
@@ -69,8 +70,9 @@ func (m clusterMove) releaseSourceKey(ctx context.Context, timeout step.WaitLimi
 
 // stopSourceSigning stops the source from signing, and returns a height above its last signature.
 //
-// A working pod is restarted without the key rather than stopped. The restart proves that later pods get no key. It
-// also lets the rollcall-node wrapper record on the volume that the key has left.
+// A working pod is restarted without the key rather than stopped. If the new pod starts without the key, that proves
+// that later pods will not get the key either. It also lets rollcall-node, the wrapper that starts the chain binary,
+// record on the volume that the key has left.
 func (m clusterMove) stopSourceSigning(ctx context.Context, timeout step.WaitLimit) (height int64, err error) {
 	if m.PendingTransition(m.ordinal).Pod == "" { // there is no working pod to restart
 		err = m.stopChainNode(ctx, m.session)
@@ -83,7 +85,7 @@ func (m clusterMove) stopSourceSigning(ctx context.Context, timeout step.WaitLim
 	return m.awaitRelease(ctx, m.ordinal, timeout)
 }
 
-// sourceTimeout bounds a request to the source cluster. It is short, because the validator may be missing blocks
+// sourceTimeout bounds a request to the source cluster. It is short, because the validator might be missing blocks
 // meanwhile.
 const sourceTimeout = 5 * time.Second
 
@@ -134,7 +136,7 @@ func (m clusterMove) startDestinationWithKey(ctx context.Context, timeout step.W
 	}
 	validator, destination := observed.Get(m.ordinal), observed.NodeStates.ByOrdinal[m.ordinal]
 	pending = moveTransition(*pending, destination)
-	pending.Side = plan.SideIn
+	pending.Side = plan.SideIn // records that the destination's Secret has the key, and that its pod is allowed to start with it
 	if validator.Pod != nil && !runsWithKey(validator, pending.ToKey) {
 		pending.Pod = string(validator.Pod.UID)
 	}
@@ -157,22 +159,23 @@ func (m clusterMove) awaitKey(ctx context.Context) error {
 		timeout = step.WaitLimit{}
 	}
 	var readErr error
-	err := m.session.WaitOnBlocks(ctx, "the key", timeout, m.Timeouts.ReadyPoll, func(ctx context.Context, liveness *step.BlockMonitor) (step.PollResult, error) {
-		address, publicKeyOnly, err := admission.ReadSecretKey(ctx, m.session, m.ordinal)
-		readErr = err
-		if err == nil && !publicKeyOnly && address == m.PendingTransition(m.ordinal).ToKey {
-			return step.Done(), nil
-		}
-		// If the chain has halted for an upgrade, give up the wait so that the upgrade can take the lock.
-		if liveness.IsHaltSuspected() && m.IsUpgradeWaiting(ctx, liveness) {
-			return step.Failed(restart.ErrUpgradeNeedsLock), nil
-		}
-		waitingFor := "you to " + m.keyInstructions()
-		if err != nil { // the user may be recreating the Secret
-			waitingFor += " (" + messageWithoutAdvice(err) + ")"
-		}
-		return step.Waiting(waitingFor), nil
-	})
+	err := m.session.WaitOnBlocks(ctx, "the key", timeout, m.Timeouts.ReadyPoll,
+		func(ctx context.Context, blockMonitor *step.BlockMonitor) (step.PollResult, error) {
+			address, publicKeyOnly, err := admission.ReadSecretKey(ctx, m.session, m.ordinal)
+			readErr = err
+			if err == nil && !publicKeyOnly && address == m.PendingTransition(m.ordinal).ToKey {
+				return step.Done(), nil
+			}
+			// If the chain has halted for an upgrade, give up the wait so that the upgrade can take the network's lock.
+			if blockMonitor.IsHaltSuspected() && m.IsUpgradeWaiting(ctx, blockMonitor) {
+				return step.Failed(restart.ErrUpgradeNeedsLock), nil
+			}
+			waitingFor := "you to " + m.keyInstructions()
+			if err != nil { // the user might be recreating the Secret
+				waitingFor += " (" + messageWithoutAdvice(err) + ")"
+			}
+			return step.Waiting(waitingFor), nil
+		})
 	switch {
 	case err == nil || ctx.Err() != nil:
 		return err
@@ -184,7 +187,7 @@ func (m clusterMove) awaitKey(ctx context.Context) error {
 }
 
 // awaitSafeStart waits until the destination already runs with the key, or can start with it without double-signing. It
-// returns the observed state of the pods and the chain that shows this.
+// returns the state of the pods and the chain from its last poll.
 func (m clusterMove) awaitSafeStart(ctx context.Context, timeout step.WaitLimit) (observed *census.Census, err error) {
 	pending := m.PendingTransition(m.ordinal)
 	if err := gate.CheckNoKeyCopies(ctx, m.session, map[int]string{m.ordinal: pending.ToKey}); err != nil {
@@ -206,7 +209,7 @@ func (m clusterMove) awaitSafeStart(ctx context.Context, timeout step.WaitLimit)
 				return step.Waitingf("the key of %s to be silent for %d blocks", observed.DisplayName(m.ordinal), plan.UnsignedBlocksBeforeHandover), nil
 			}
 			if refusal := plan.CheckNonSigningRestart(observed, *validator); refusal != nil {
-				return step.Waiting(step.QuoteError(ctx, refusal)), nil // keep waiting, because the cause may be temporary
+				return step.Waiting(step.QuoteError(ctx, refusal)), nil // keep waiting, because the cause might be temporary
 			}
 			return step.Done(), nil
 		})

@@ -15,9 +15,9 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
-// This file moves a validator to another Kubernetes cluster if it has a remote signer. The signer is connected to a
-// chain node in each cluster. Neither node has the private key, so both may run at the same time, and a failed move can
-// be rolled back automatically.
+// This file moves a validator that has a remote signer to another Kubernetes cluster. The signer is connected to a
+// chain node in each cluster. Neither node has the private key, so both can safely run at the same time, and a failed
+// move can be rolled back automatically.
 
 // switchTimeout bounds each wait for the destination's chain node. The plan step has checked that the validator can
 // miss that many blocks without being jailed.
@@ -37,8 +37,8 @@ func (m clusterMove) switchNodes(ctx context.Context) (sourceStopped bool, err e
 	err = m.awaitDestination(ctx, "to be synced and connected to the signer", func(observed *census.Census, validator *census.Validator) bool {
 		return observed.IsReadyAndSynced(*validator)
 	})
-	// If the source is unreachable, continue without stopping it. A move that stayed pending would block the
-	// replacement of that cluster's other validators.
+	// If the source is unreachable, continue without stopping it. That cluster might be lost, and a move that stayed
+	// pending would block the operation that replaces its other validators.
 	if _, reachable := m.sourceState(ctx, source); err == nil && reachable {
 		err = m.stopChainNode(ctx, source)
 	}
@@ -46,8 +46,9 @@ func (m clusterMove) switchNodes(ctx context.Context) (sourceStopped bool, err e
 		var sourceStoppedAt int64
 		err = m.awaitDestination(ctx, "to sign", func(observed *census.Census, validator *census.Validator) bool {
 			sourceStoppedAt = cmp.Or(sourceStoppedAt, observed.Height)
-			// Votes of the source's node may appear in up to plan.MaxLateSignatureBlocks further blocks. A validator outside the set
-			// cannot sign at all.
+			// After the source's node has stopped, its votes can still appear in plan.MaxLateSignatureBlocks blocks, so
+			// only later signatures prove that the destination works. Do not wait for a validator outside the consensus
+			// set, which cannot sign.
 			return observed.SigningStreakAbove(pending.ToKey, sourceStoppedAt+plan.MaxLateSignatureBlocks) > 0 || validator.SetEntry == nil
 		})
 	}
@@ -96,7 +97,8 @@ func (m clusterMove) rollBack(ctx context.Context, cause error) error {
 	}
 	return fault.New(fault.TimedOut, "the move of %s to cluster %s %w", m.session.Layout.DisplayName(m.ordinal), pending.ToCluster, restart.ErrRolledBack).
 		Because("%s", messageWithoutAdvice(cause)).
-		WithAdvice("check that the new node has peers and that the signer serves both nodes, then run: %s", moveCommand(m.session, m.ordinal, pending.ToCluster))
+		WithAdvice("check that the new node has peers and that the signer serves both nodes, then run: %s",
+			moveCommand(m.session, m.ordinal, pending.ToCluster))
 }
 
 // restartSource starts the source's chain node after a move was cancelled.

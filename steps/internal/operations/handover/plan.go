@@ -23,8 +23,9 @@ import (
 )
 
 // This file checks and plans a handover, the move of a validator's consensus key to another signer. The previous signer
-// must first release the key: it stops, and the key is seen not to vote for plan.UnsignedBlocksBeforeHandover blocks. The height at that
-// moment is the new signer's minimum signing height, which the code calls Floor.
+// must first release the key: it stops, and the key is seen not to vote for plan.UnsignedBlocksBeforeHandover blocks.
+// The height at that moment is the new signer's minimum signing height (MinSigningHeight), which the user passes as the
+// parameter "floor".
 
 // Request has the parameters of a handover.
 type Request struct {
@@ -68,7 +69,8 @@ func planKeyHandover(ctx context.Context, s *step.Session, request Request, ordi
 	}
 	if !keysByOrdinal[ordinal].HasRemoteSigner {
 		return step.Result{}, fault.New(fault.Config,
-			"%s still holds the consensus key of %s: its next pod would sign in addition to the new signer", keysByOrdinal[ordinal].Source, s.Layout.DisplayName(ordinal)).
+			"%s still holds the consensus key of %s: its next pod would sign in addition to the new signer", keysByOrdinal[ordinal].Source,
+			s.Layout.DisplayName(ordinal)).
 			WithAdvice("%s, which holds only the public key, and %s; keep the private key for the new signer%s",
 				remedy.RemovePrivateKey.WithText("replace the entry %s with %s",
 					s.Network.Spec.Keys.ConsensusEntry, s.Network.Spec.Keys.PublicEntry), remedy.RunAgain, secretDeployerAdvice(ctx, s, ordinal))
@@ -99,7 +101,7 @@ func planKeyHandover(ctx context.Context, s *step.Session, request Request, ordi
 		} else if stillSigns {
 			return planning.RecordEmptyPlan(ctx, s, "another network signs with the key of "+observed.DisplayName(ordinal))
 		}
-		planned.MinSigningHeight = observed.Height // the user may have lost the minimum signing height, so print a new one
+		planned.MinSigningHeight = observed.Height // the user might have lost the height that was printed earlier, so print a new height
 	case isSameHandover(earlier, planned) && earlier.MinSigningHeight > 0 && canResumeHandover(ctx, s, observed, *earlier):
 		planned = *earlier
 	}
@@ -159,8 +161,9 @@ func checkRestartWithoutKey(ctx context.Context, s *step.Session, observed *cens
 	return plan.CheckRemovalConnectivity(observed, roster.Ordinals{ordinal})
 }
 
-// hasVotedRecently reports whether a validator's key has voted within the last plan.UnsignedBlocksBeforeHandover blocks. One vote suffices
-// for true. A result of false needs all of those blocks, so it is an error if the chain nodes lack some of them.
+// hasVotedRecently reports whether a validator's key has voted within the last plan.UnsignedBlocksBeforeHandover
+// blocks. If it finds no vote, but the chain nodes lack some of those blocks, the answer is unknown, and it returns an
+// error.
 func hasVotedRecently(ctx context.Context, s *step.Session, observed *census.Census, validator *census.Validator) (bool, error) {
 	voted := func(commit chain.Commit) bool { return commit.Voted(validator.Identity.Address) }
 	if slices.ContainsFunc(observed.Commits, voted) {
@@ -179,7 +182,8 @@ func hasVotedRecently(ctx context.Context, s *step.Session, observed *census.Cen
 		WithAdvice("check the nodes with %s, and %s", remedy.Doctor(), remedy.RunAgain)
 }
 
-// maxResumeBlocks is the number of blocks after the release of a key for which its handover can be continued.
+// maxResumeBlocks limits how many blocks after a key's release are searched for votes. An interrupted handover that is
+// older than this starts over, unless its new signer signs.
 const maxResumeBlocks = 100
 
 // canResumeHandover reports whether an unfinished handover is still valid: its new signer signs, or the key has not

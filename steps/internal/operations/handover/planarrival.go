@@ -29,13 +29,15 @@ import (
 // This file checks and plans an arrival: the destination's part of a handover in which a validator's consensus key
 // moves here from another ValidatorNetwork. An arrival takes two runs. In the first, the chain node here syncs with a
 // temporary key while the source network still signs. The source then releases the key: it stops signing, and prints a
-// minimum signing height (Floor). In the second run, the user passes that height, and the node restarts with the staked
-// key.
+// minimum signing height. In the second run, the user passes that height, and the node restarts with the staked key:
+// the consensus key that the chain has on record for the validator.
 
 // planArrival plans one run of an arrival. minSigningHeight is 0 in the first run.
 func planArrival(ctx context.Context, s *step.Session, secretKeys keys.Validator, minSigningHeight int64) (step.Result, error) {
 	var err error
-	if secretKeys.OperatorAddress == "" && minSigningHeight == 0 { // a temporary consensus key is unknown to the chain, so the operator key is needed
+	// The chain does not know a temporary consensus key, so in the first run only the operator key identifies the
+	// validator.
+	if secretKeys.OperatorAddress == "" && minSigningHeight == 0 {
 		if secretKeys, err = staking.SigningKeys(ctx, s, secretKeys); err != nil {
 			return step.Result{}, err
 		}
@@ -82,8 +84,9 @@ func planArrival(ctx context.Context, s *step.Session, secretKeys keys.Validator
 func checkArrivalRestart(ctx context.Context, s *step.Session, workloads *workload.NodeStates, ordinal int) error {
 	intended := gate.NewTransition(v1alpha1.TransitionHandover, 0, workloads.ByOrdinal[ordinal])
 	return admission.CheckAll(ctx, admission.Subject{
-		Session: s, Ordinal: ordinal, Purpose: admission.KeyChange, Action: admission.Replace, Units: workloads, Revision: intended.ToRevision, PlannedTransition: intended,
-		Plan: &admission.Plan{Restart: gate.RestartCheckInput(ordinal, intended, restartcheck.SchedulingCheck), RevisionChecked: true},
+		Session: s, Ordinal: ordinal, Purpose: admission.KeyChange, Action: admission.Replace, Units: workloads, Revision: intended.ToRevision,
+		PlannedTransition: intended,
+		Plan:              &admission.Plan{Restart: gate.RestartCheckInput(ordinal, intended, restartcheck.SchedulingCheck), RevisionChecked: true},
 	})
 }
 
@@ -95,12 +98,14 @@ func recordArrival(
 	if err := s.Workload.DryRunScale(ctx, workloads.ValidatorsAfterScaling(s.DesiredValidators).Union(workloads.ExpectedValidators())); err != nil {
 		return err
 	}
+	// If the key has left this network earlier, a scheduling gate still keeps the validator's pod from starting. Remove
+	// that gate.
 	workloads, err := unfenceArrival(ctx, s, workloads, arrival.Ordinal, arrival.MinSigningHeight == 0)
 	if err != nil {
 		return err
 	}
-	// Write the status before RecordMembers makes the validator desired. A desired validator that is not marked as
-	// arriving would be staked as a new validator.
+	// Write the status before RecordMembers adds the validator to the desired validators. Unless the status shows that
+	// its key comes from another network, a desired validator would be staked as a new validator.
 	s.Network, err = s.Store.UpdateStatus(ctx, s.LockHold.Token(), func(vnet *v1alpha1.ValidatorNetwork) bool {
 		network.RecordIdentities(vnet, map[int]chain.Identity{arrival.Ordinal: id})
 		network.RecordRemoteSigners(vnet, map[int]bool{arrival.Ordinal: usesRemoteSigner})
@@ -128,16 +133,17 @@ func recordArrival(
 // checkTemporaryKey returns an error if the chain node would sign in addition to the source network, or could not run
 // at all.
 func checkTemporaryKey(ctx context.Context, s *step.Session, secretKeys keys.Validator, id chain.Identity) error {
-	title := s.Layout.DisplayName(secretKeys.Ordinal)
+	displayName := s.Layout.DisplayName(secretKeys.Ordinal)
 	if secretKeys.HasRemoteSigner {
 		advice := remedy.New("%s until the source network has released the key", remedy.UseTemporaryKey.WithText("put a temporary key in the Secret"))
 		// If the key has left this network earlier and now returns, the old volume is in the way: the rollcall-node
 		// wrapper refuses another key on a volume that has signed.
 		if slices.Contains(census.ValidatorsWithMovedKey(s.Network), secretKeys.Ordinal) {
 			advice = remedy.New("%s; its volume belongs to the key that has moved, so then %s: %s",
-				advice, remedy.EmptyVolume.WithText("give the node an empty one"), remedy.Kubectl("delete pvc/CLAIM pod/%s", s.Layout.PodName(secretKeys.Ordinal)))
+				advice, remedy.EmptyVolume.WithText("give the node an empty one"),
+				remedy.Kubectl("delete pvc/CLAIM pod/%s", s.Layout.PodName(secretKeys.Ordinal)))
 		}
-		return fault.New(fault.Config, "%s holds only a public key: the node of %s cannot run without its signer", secretKeys.Source, title).
+		return fault.New(fault.Config, "%s holds only a public key: the node of %s cannot run without its signer", secretKeys.Source, displayName).
 			WithAdvice("%s", advice)
 	}
 	record, err := s.Adapter.Record(ctx, id)
@@ -170,15 +176,16 @@ func checkArrival(ctx context.Context, s *step.Session, ordinal int, id chain.Id
 	if err != nil {
 		return err
 	}
-	blocksUntilJail, err := gate.IncomingJailBudget(ctx, s, observed, ordinal, chain.Identity{Operator: id.Operator, Address: cmp.Or(record.Address, id.Address)})
+	blocksUntilJail, err := gate.IncomingJailBudget(ctx, s, observed, ordinal,
+		chain.Identity{Operator: id.Operator, Address: cmp.Or(record.Address, id.Address)})
 	if err != nil || blocksUntilJail < 0 {
 		return err
 	}
 	return plan.CheckIncomingHandoverDowntime(s.Network, observed, ordinal, blocksUntilJail)
 }
 
-// MayArrive returns an error unless the operator account is staked, and with another consensus key than the key in id.
-// id holds the temporary key of the chain node in this network.
+// MayArrive checks that a validator can move to this network. Its operator account must have a stake, and the staked
+// consensus key must differ from the key in id, which is the temporary key of the chain node in this network.
 func MayArrive(s *step.Session, ordinal int, id chain.Identity, record chain.StakingRecord) error {
 	if record.Stakeless && record.Status == chain.Unstaked { // on a chain without staking, no operator account links the two keys
 		return nil
@@ -198,14 +205,15 @@ func MayArrive(s *step.Session, ordinal int, id chain.Identity, record chain.Sta
 }
 
 // checkStakedKey returns an error if the Secret's key is not the staked key, or if that key still signs elsewhere. It
-// returns the arrival with the pod that must be replaced.
+// returns arrival with PodUID set to the pod that must be replaced.
 func checkStakedKey(
 	ctx context.Context, s *step.Session, secretKeys keys.Validator, id chain.Identity, arrival plan.KeyHandover,
 ) (plan.KeyHandover, error) {
-	title, name, entry := s.Layout.DisplayName(secretKeys.Ordinal), s.Layout.Name(secretKeys.Ordinal), network.RosterEntryOf(s.Network, secretKeys.Ordinal)
+	displayName, name := s.Layout.DisplayName(secretKeys.Ordinal), s.Layout.Name(secretKeys.Ordinal)
+	entry := network.RosterEntryOf(s.Network, secretKeys.Ordinal)
 	alreadyStarted := entry != nil && entry.Address == id.Address // an earlier attempt of the second run has recorded the key
 	if !alreadyStarted && (entry == nil || chain.Status(entry.State) != chain.Moved) {
-		return arrival, fault.New(fault.Refused, "the node of %s has not yet synced with a temporary key", title).
+		return arrival, fault.New(fault.Refused, "the node of %s has not yet synced with a temporary key", displayName).
 			WithAdvice("%s, and first run: %s", remedy.UseTemporaryKey.WithText("put a temporary key in its Secret"),
 				remedy.Handover(name).WithParameter(operation.ParamSide, "in"))
 	}
@@ -217,12 +225,13 @@ func checkStakedKey(
 	if err != nil {
 		return arrival, err
 	}
-	if record.Foreign || record.Status == chain.Unstaked {
-		return arrival, fault.New(fault.Config, "the Secret of %s holds the key %s, which is not the staked key", title, id.Address).
+	if record.Foreign || record.Status == chain.Unstaked { // Foreign means that the operator has staked another consensus key
+		return arrival, fault.New(fault.Config, "the Secret of %s holds the key %s, which is not the staked key", displayName, id.Address).
 			WithAdvice("%s", remedy.SupplyNewKey.WithText("put the key that the source network has released in the Secret"))
 	}
 	if arrival.MinSigningHeight > observed.Height {
-		return arrival, fault.New(fault.Config, "the minimum signing height (floor) %d is above the chain's height %d", arrival.MinSigningHeight, observed.Height).
+		return arrival, fault.New(fault.Config, "the minimum signing height (floor) %d is above the chain's height %d", arrival.MinSigningHeight,
+			observed.Height).
 			WithAdvice("use the height that handover --out printed in the source network")
 	}
 	validator := observed.Get(secretKeys.Ordinal)
@@ -231,14 +240,16 @@ func checkStakedKey(
 		arrival.PodUID = "" // the pod already has the key, so it need not be replaced
 		return arrival, err
 	}
-	// A release waits for plan.UnsignedBlocksBeforeHandover blocks without a vote, so a key that has voted more recently was not released.
+	// A release waits for plan.UnsignedBlocksBeforeHandover blocks without a vote, so a key that has voted more
+	// recently was not released.
 	blocksToCheck := min(max(countCommitsAbove(observed, arrival.MinSigningHeight), plan.UnsignedBlocksBeforeHandover), maxResumeBlocks)
 	if !admission.HasNoRecentVotes(ctx, s, observed, id.Address, blocksToCheck) {
 		return arrival, fault.New(fault.Refused, "the key of %s may have signed since block %d: starting it here could double-sign",
-			title, max(1, min(arrival.MinSigningHeight, observed.Height-plan.UnsignedBlocksBeforeHandover))).
+			displayName, max(1, min(arrival.MinSigningHeight, observed.Height-plan.UnsignedBlocksBeforeHandover))).
 			WithAdvice("%s now, because a restart of the pod would load this key; %s, then get a new minimum signing height in the source network: %s",
 				remedy.UseTemporaryKey.WithText("restore the temporary key in the Secret"),
-				remedy.StopSigner.WithText("stop the process that signs"), remedy.Handover("NAME").WithParameter(operation.ParamSide, "out").WithoutCallerFlags())
+				remedy.StopSigner.WithText("stop the process that signs"),
+				remedy.Handover("NAME").WithParameter(operation.ParamSide, "out").WithoutCallerFlags())
 	}
 	s.ReadMesh(ctx, observed)
 	return arrival, cmp.Or(err, plan.CheckNonSigningRestart(observed, *validator))
@@ -248,12 +259,13 @@ func checkStakedKey(
 const restartTimeout = 2 * time.Minute
 
 // censusWithNodeKey takes a census, which is a snapshot of the pods and the chain. Unlike an ordinary census, it
-// accepts whichever key the validator's chain node runs with, because that node may be this network's only source for
-// the chain's state.
+// accepts whichever key the validator's chain node runs with, because that node might be the only one in this network
+// that can report the chain's state.
 func censusWithNodeKey(ctx context.Context, s *step.Session, ordinal int) (*census.Census, error) {
 	censusTaker := s.Collector
 	censusTaker.Network = s.Network.DeepCopy()
-	network.MarkKeyMovedOut(censusTaker.Network, ordinal) // in this copy, mark the key as moved, so that the node's key is not compared with the staked key
+	// In this copy, mark the key as moved, so that the node's key is not compared with the staked key.
+	network.MarkKeyMovedOut(censusTaker.Network, ordinal)
 	nodes, _ := s.QueryNodeStatus(ctx, []int{ordinal})
 	if node, ok := nodes[ordinal]; ok && node.Address != "" {
 		network.EnsureRosterEntry(censusTaker.Network, ordinal).Address = node.Address
@@ -262,7 +274,7 @@ func censusWithNodeKey(ctx context.Context, s *step.Session, ordinal int) (*cens
 }
 
 // arrivalCensus calls censusWithNodeKey. If this run continues an earlier run, it also waits for a chain node to
-// respond, because the earlier run may just have restarted the network's only node.
+// respond, because the earlier run might just have restarted the network's only node.
 func arrivalCensus(ctx context.Context, s *step.Session, ordinal int, continuesEarlierRun bool) (*census.Census, error) {
 	observed, err := censusWithNodeKey(ctx, s, ordinal)
 	if continuesEarlierRun && fault.HasCode(err, fault.Transient) {
@@ -276,7 +288,7 @@ func arrivalCensus(ctx context.Context, s *step.Session, ordinal int, continuesE
 }
 
 // podToReplace returns the UID of the pod that must be replaced so that the validator gets the key. If an earlier run
-// has recorded a UID, that UID is returned, because the earlier run may have replaced the pod already.
+// has recorded a UID, that UID is returned, because the earlier run might have replaced the pod already.
 func podToReplace(s *step.Session, validator *census.Validator, arrival plan.KeyHandover, continuesEarlierRun bool) (uid string, err error) {
 	if validator.Pod != nil {
 		uid = string(validator.Pod.UID)

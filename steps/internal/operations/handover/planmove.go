@@ -28,7 +28,8 @@ import (
 
 // This file checks and plans the move of a validator to another of the network's Kubernetes clusters. A move is
 // recorded in the status as a Transition, from which a later run can continue. If the validator's pod has the private
-// key, the source must first release the key, which means that it provably stops signing with it.
+// key, that pod, in the source cluster, must first release the key: the pod stops signing, and the key is seen not to
+// vote for a number of blocks.
 
 // planClusterMove checks the request, prints the plan, and records the plan and the Transition. A dry run, which holds
 // no lock, records nothing.
@@ -70,7 +71,7 @@ func planClusterMove(ctx context.Context, s *step.Session, request Request, ordi
 // checkMoveRequest makes the checks that need only the ValidatorNetwork.
 func checkMoveRequest(s *step.Session, request Request, ordinal int) error {
 	const maxClusterNameLength = 63
-	title, name, clusters := s.Layout.DisplayName(ordinal), s.Layout.Name(ordinal), s.Network.Spec.Clusters
+	displayName, name, clusters := s.Layout.DisplayName(ordinal), s.Layout.Name(ordinal), s.Network.Spec.Clusters
 	rpcURL, err := url.Parse(string(census.Endpoint(s.Network, ordinal)))
 	switch pending := network.TransitionOf(s.Network, ordinal); {
 	case s.Common.Side != "" || request.Floor != 0 || request.OldIsStopped:
@@ -83,13 +84,13 @@ func checkMoveRequest(s *step.Session, request Request, ordinal int) error {
 		return fault.New(fault.Config, "cluster %q is not in spec.clusters.names", fault.Truncate(request.To, maxClusterNameLength)).
 			WithAdvice("name one of: %s", strings.Join(clusters.Names, ", "))
 	case !s.Layout.HasNamedValidators():
-		return fault.New(fault.Config, "%s shares its StatefulSet with the other validators, so it cannot move alone", title).
+		return fault.New(fault.Config, "%s shares its StatefulSet with the other validators, so it cannot move alone", displayName).
 			WithAdvice("move it to another network with --in and --out")
 	case err != nil || !kube.IsClusterInternalURL(rpcURL, s.Clients.Namespace):
-		return fault.New(fault.Config, "the RPC URL of %s names no Service, so it would not lead to its node in cluster %s", title, request.To).
+		return fault.New(fault.Config, "the RPC URL of %s names no Service, so it would not lead to its node in cluster %s", displayName, request.To).
 			WithAdvice("for the move, set rpc in its entry of spec.workload.nodes to a Service that both clusters have")
 	case pending != nil && pending.ToCluster == "" && transition.TraitsOf(pending).ChangesKey:
-		return fault.New(fault.Refused, "the %s of %s is unfinished", transition.TraitsOf(pending).Noun, title).
+		return fault.New(fault.Refused, "the %s of %s is unfinished", transition.TraitsOf(pending).Noun, displayName).
 			WithAdvice("run: %s", remedy.On(transition.TraitsOf(pending).FinishingOperation, name))
 	}
 	return s.Clients.CheckCredentials(request.To)
@@ -146,9 +147,11 @@ func transitionForRequest(
 	}
 	switch {
 	case pending == nil: // a new move
-	case pending.ToCluster == toCluster && pending.Stalled == "": // a repeated request
+	case pending.ToCluster == toCluster && pending.Stalled == "": // a repeated request for a move that does not need the user's help
 		return pending
-	case pending.ToCluster == toCluster && fromCluster == toCluster: // a stalled move is retried: the key is checked, and the pod restarted, once more
+	case pending.ToCluster == toCluster && fromCluster == toCluster:
+		// The move has stopped for the user's help after the key was released. Check the key and restart the pod once
+		// more.
 		return moveTransition(*pending, current)
 	case pending.RemoteSigner && pending.FromCluster == toCluster: // a move with a remote signer is cancelled
 		requested.FromCluster, requested.RemoteSigner = toCluster, true
@@ -164,14 +167,14 @@ func transitionForRequest(
 	return next
 }
 
-// checkSource returns an error if the source could keep the key, or if no chain node could observe that the source has
-// stopped signing.
+// checkSource returns an error if the pod in the source cluster could keep the key, or if no chain node could observe
+// that the source has stopped signing.
 func checkSource(ctx context.Context, s *step.Session, observed *census.Census, ordinal int, next *v1alpha1.Transition) error {
 	source := observed.NodeStates.ByOrdinal[ordinal]
 	if next.FromCluster == next.ToCluster {
 		return nil
 	}
-	if source.Controller != "" { // the move must scale the source to zero, which a Kubernetes operator that owns it would undo
+	if source.Controller != "" { // a Kubernetes operator owns the StatefulSet, and would undo the move's scaling to zero
 		return workload.OperatorOwnedError(observed.NodeStates.Layout.StatefulSetName(ordinal), source.Controller)
 	}
 	if err := restartcheck.CheckDeletionCanFinish(source.Pod, s.Now()); err != nil {

@@ -21,8 +21,9 @@ import (
 )
 
 // This file implements the two halves of a handover, the move of a validator's consensus key to another signer. First
-// the previous signer releases the key: it stops, and the key is seen not to vote for plan.UnsignedBlocksBeforeHandover blocks. Then the new
-// signer starts, and its signatures are verified. The progress is recorded in the status as a pending Transition.
+// the previous signer releases the key: it stops, and the key is seen not to vote for plan.UnsignedBlocksBeforeHandover
+// blocks. Then the new signer starts, and its signatures are verified. The progress is recorded in the status as a
+// pending Transition.
 
 // signingState returns CometBFT's priv_validator_state.json for a key whose last signature is a precommit at the given
 // height.
@@ -36,7 +37,7 @@ func signingState(height int64) string {
 func (h *Handover) releaseKey(
 	ctx context.Context, ordinal int, timeout step.WaitLimit, updateStatus func(vnet *v1alpha1.ValidatorNetwork, height int64),
 ) (height int64, err error) {
-	pending, title, ordinals := h.PendingTransition(ordinal), h.session.Layout.DisplayName(ordinal), roster.Ordinals{ordinal}
+	pending, displayName, ordinals := h.PendingTransition(ordinal), h.session.Layout.DisplayName(ordinal), roster.Ordinals{ordinal}
 	if pending.Pod != "" { // a pod has the private key; otherwise the previous signer is a remote signer
 		if err := h.restartWithoutKey(ctx, ordinal); err != nil {
 			return 0, err
@@ -57,9 +58,9 @@ func (h *Handover) releaseKey(
 	}
 	pending.MinSigningHeight, pending.JailHeight = height, 0 // clear the jail deadline, because the user decides when the new signer starts
 	message := fmt.Sprintf("the previous signer of %s stopped below height %d: give the new signer the key and the signing state %s, and start it",
-		title, height, signingState(height))
+		displayName, height, signingState(height))
 	if pending.Side == plan.SideOut { // the key leaves this network, so nothing remains pending here
-		pending, message = nil, releasedMessage(title, height).String()
+		pending, message = nil, releasedMessage(displayName, height).String()
 	}
 	err = h.UpdateStatus(ctx, func(vnet *v1alpha1.ValidatorNetwork) {
 		network.RecordRemoteSigners(vnet, map[int]bool{ordinal: true})
@@ -89,14 +90,16 @@ func (h *Handover) restartWithoutKey(ctx context.Context, ordinal int) error {
 }
 
 // awaitRelease calls awaitSignerStopped. If the new pod has unexpectedly started from an edited pod template,
-// awaitRelease restores the previous template and waits again. A pod without a key cannot show whether the edited
-// template works, and by the time that it has the key, the validator may be about to be jailed.
+// awaitRelease restores the previous template and waits again. The edited template is not kept because a pod without a
+// key cannot show whether it works. A fault would show only once the validator should sign again, when it might be
+// about to be jailed.
 func (h *Handover) awaitRelease(ctx context.Context, ordinal int, timeout step.WaitLimit) (height int64, err error) {
 	height, err = h.awaitSignerStopped(ctx, ordinal, timeout)
 	if !errors.Is(err, restart.ErrAccidentalRevision) {
 		return height, err
 	}
-	if err := h.RestoreRevision(ctx, ordinal); fault.HasCode(err, fault.Refused) { // the cause may be temporary, so report a timeout, which a later run retries
+	if err := h.RestoreRevision(ctx, ordinal); fault.HasCode(err, fault.Refused) {
+		// The cause of the refusal might be temporary, so report a timeout, which a later run retries.
 		return 0, fault.New(fault.TimedOut, "%w", err)
 	} else if err != nil {
 		return 0, err
@@ -105,9 +108,9 @@ func (h *Handover) awaitRelease(ctx context.Context, ordinal int, timeout step.W
 }
 
 // releasedMessage is the result of a handover in the source network.
-func releasedMessage(title string, height int64) remedy.Advice {
+func releasedMessage(displayName string, height int64) remedy.Advice {
 	return remedy.New("%s released its key at height %d: put the key into the destination network's Secret, then run in that network: %s",
-		title, height, remedy.Handover("NAME").WithParameter(operation.ParamSide, "in").WithParameter(operation.ParamFloor, height).WithoutCallerFlags())
+		displayName, height, remedy.Handover("NAME").WithParameter(operation.ParamSide, "in").WithParameter(operation.ParamFloor, height).WithoutCallerFlags())
 }
 
 // releaseCommand returns the command that repeats a validator's pending handover.
@@ -123,8 +126,8 @@ func (h *Handover) awaitSignerStopped(ctx context.Context, ordinal int, timeout 
 	var tracker voteTracker
 	podHasNoKey := pending.Pod == ""
 	err = h.WaitWithActions(ctx, "the previous signer to stop",
-		timeout, time.Second, func(ctx context.Context, liveness *step.BlockMonitor, effects *gate.PodActions) (step.PollResult, error) {
-			if h.IsUpgradeWaiting(ctx, liveness) {
+		timeout, time.Second, func(ctx context.Context, blockMonitor *step.BlockMonitor, podActions *gate.PodActions) (step.PollResult, error) {
+			if h.IsUpgradeWaiting(ctx, blockMonitor) {
 				return step.Failed(h.upgradeHaltError(ordinal)), nil
 			}
 			observed, err := h.TakeCensus(ctx, ordinal)
@@ -133,54 +136,56 @@ func (h *Handover) awaitSignerStopped(ctx context.Context, ordinal int, timeout 
 			}
 			// After this poll, start any pods that the StatefulSet controller holds back because an earlier pod is not
 			// ready.
-			effects.StartDelayedPodsOf = observed.NodeStates
-			validator, title := observed.Get(ordinal), observed.DisplayName(ordinal)
+			podActions.StartDelayedPodsOf = observed.NodeStates
+			validator, displayName := observed.Get(ordinal), observed.DisplayName(ordinal)
 			if validator.Pod != nil && string(validator.Pod.UID) == pending.Pod && !control.Disabled("handover-silence") {
 				return step.Waiting("pod " + validator.Pod.Name + " to be gone"), nil
 			}
 			if pending.Pod != "" && h.HasAccidentalRevision(ordinal, observed.NodeStates.ByOrdinal[ordinal]) {
 				return step.PollResult{}, restart.ErrAccidentalRevision
 			}
-			// If no other validator of this network can report blocks, they come from a node that may lag behind the
-			// chain.
+			// If no validator of this network is synced, the blocks are read from a non-validator node or from a third
+			// party's node (a witness). Such a node might lag behind the chain.
 			if len(roster.WithoutFollowers(observed.SyncedNodes())) == 0 && !control.Disabled("witness-lag") {
 				tracker.adjustForLag(observed.Commits, observed.Height, h.session.Now())
 			}
 			tracker.observe(observed.Commits, validator.Identity.Address, observed.Height)
 			if !podHasNoKey {
-				report := gate.ReadKeyState(ctx, h.session, validator.Pod)
-				if report == gate.KeyLoaded {
+				keyState := gate.ReadKeyState(ctx, h.session, validator.Pod)
+				if keyState == gate.KeyLoaded {
 					return step.PollResult{}, fault.New(fault.Refused,
-						"the new pod of %s still has the private key: the kubelet serves a cached Secret, or the key was restored", title).
+						"the new pod of %s still has the private key: the kubelet serves a cached Secret, or the key was restored", displayName).
 						WithAdvice("do not start the new signer; %s, then run: %s", remedy.FixNode.WithText("check the Secret"), retryCommand)
 				}
-				podHasNoKey = report.IsAssumedKeyless()
+				podHasNoKey = keyState.IsAssumedKeyless()
 			}
 			if tracker.votedAfterStop() && !control.Disabled("handover-silence") {
 				return step.PollResult{}, fault.New(fault.Refused,
 					"the key of %s signed block %d, although its previous signer was gone at block %d: a new signer would double-sign",
-					title, tracker.lastVoteHeight, tracker.signerGoneHeight).
+					displayName, tracker.lastVoteHeight, tracker.signerGoneHeight).
 					WithAdvice("do not start the new signer; %s, then run: %s", remedy.StopSigner.WithText("stop the process that signs"), retryCommand)
 			}
 			height = observed.Height
 			blocksWithoutVote := tracker.blocksWithoutVote()
 			// Count only blocks since the handover began. Earlier blocks prove nothing even if the pod did not sign
-			// them, because a standby signer may take over once the pod is gone.
+			// them, because a standby signer might take over once the pod is gone.
 			if pending.Pod != "" {
 				blocksWithoutVote = min(blocksWithoutVote, int(max(0, observed.Height-pending.Height)))
 			}
 			if blocksLeft := plan.UnsignedBlocksBeforeHandover - blocksWithoutVote; blocksLeft > 0 && !control.Disabled("handover-silence") {
-				return step.Waitingf("the key of %s to be silent for %d blocks (%d so far)%s", title, plan.UnsignedBlocksBeforeHandover, blocksWithoutVote, observed.WaitEstimateSuffix(blocksLeft)), nil
+				return step.Waitingf("the key of %s to be silent for %d blocks (%d so far)%s", displayName, plan.UnsignedBlocksBeforeHandover,
+					blocksWithoutVote, observed.WaitEstimateSuffix(blocksLeft)), nil
 			}
 			if tracker.mayBeLagging() {
 				return step.Waiting("a witness to report a block from after the previous signer stopped"), nil
 			}
-			return step.DoneIf(podHasNoKey, "the new pod of "+title+" to report that it has no private key"), nil
+			return step.DoneIf(podHasNoKey, "the new pod of "+displayName+" to report that it has no private key"), nil
 		})
 	return height, err
 }
 
-// upgradeHaltError returns the error with which a handover stops, so that an upgrade can take the lock.
+// upgradeHaltError returns the error with which a handover stops when the chain has halted for an upgrade, so that the
+// upgrade can take the network's lock.
 func (h *Handover) upgradeHaltError(ordinal int) error {
 	return fault.New(fault.TimedOut, "the chain halted during the handover of %s, and an upgrade is pending", h.session.Layout.DisplayName(ordinal)).
 		WithAdvice("do not start the new signer yet; the handover continues once the chain runs; find the command that resumes it with: %s",
@@ -198,12 +203,12 @@ func (h *Handover) restartWithKey(ctx context.Context, ordinal int) error {
 
 // verifyNewSigner waits until the new signer signs, and completes the handover.
 func (h *Handover) verifyNewSigner(ctx context.Context, ordinal int) error {
-	pending, title, ordinals := h.PendingTransition(ordinal), h.session.Layout.DisplayName(ordinal), roster.Ordinals{ordinal}
+	pending, displayName, ordinals := h.PendingTransition(ordinal), h.session.Layout.DisplayName(ordinal), roster.Ordinals{ordinal}
 	if pending.RemoteSigner {
 		instructions := fmt.Sprintf("%s to sign: give its new signer the key and the signing state %s, and start it",
-			title, signingState(pending.MinSigningHeight))
+			displayName, signingState(pending.MinSigningHeight))
 		var lastWarning string
-		err := h.AwaitUserAction(ctx, ordinal, instructions, func(ctx context.Context, effects *gate.PodActions) (step.PollResult, error) {
+		err := h.AwaitUserAction(ctx, ordinal, instructions, func(ctx context.Context, podActions *gate.PodActions) (step.PollResult, error) {
 			observed, err := h.TakeCensus(ctx, ordinal)
 			if err != nil {
 				return step.PollResult{}, err
@@ -212,7 +217,7 @@ func (h *Handover) verifyNewSigner(ctx context.Context, ordinal int) error {
 			replaced := validator.Pod != nil && string(validator.Pod.UID) != pending.Pod
 			if replaced && validator.Node != nil && !validator.Node.MayUseKey(pending.ToKey) {
 				return step.PollResult{}, step.NeedsUser(ordinals, fault.New(fault.Refused, "the new signer of %s has a different key: %s instead of %s",
-					title, validator.Node.Address, pending.ToKey).
+					displayName, validator.Node.Address, pending.ToKey).
 					WithAdvice("give the signer this validator's key, then run: %s", remedy.Handover(h.session.Layout.Name(ordinal))))
 			}
 			synced, _ := observed.IsSynced(validator)
@@ -223,9 +228,9 @@ func (h *Handover) verifyNewSigner(ctx context.Context, ordinal int) error {
 			if observed.SigningStreakAbove(pending.ToKey, pending.MinSigningHeight) > 0 || (validator.SetEntry == nil && synced) {
 				return step.Done(), nil
 			}
-			// A chain node exits while its signer is not connected, so its pod may be in a long CrashLoopBackOff by
+			// A chain node exits while its signer is not connected, so its pod might be in a long CrashLoopBackOff by
 			// now.
-			h.ResetBackOff(ctx, observed, ordinal, effects, func(warning remedy.Advice) {
+			h.ResetBackOff(ctx, observed, ordinal, podActions, func(warning remedy.Advice) {
 				if warning.String() != lastWarning {
 					lastWarning = warning.String()
 					h.session.Warn(warning)

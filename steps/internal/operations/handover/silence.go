@@ -8,14 +8,14 @@ import (
 )
 
 // voteTracker counts the blocks for which a consensus key has not voted since its previous signer stopped. A new signer
-// may start only after enough such blocks, or the key could double-sign.
+// must wait for enough such blocks, because otherwise the key could double-sign.
 type voteTracker struct {
 	signerGoneHeight int64 // the height at which the signer was first seen to be gone
 	lastVoteHeight   int64 // the last block that the key voted for
-	lastUnreadHeight int64 // the last commit that fell between two polls; it may contain a vote
+	lastUnreadHeight int64 // the last commit that was skipped between two polls; it might contain a vote
 	lastReadHeight   int64 // the last commit that was read
 	// signerGoneTime is the time at which the signer was first seen to be gone. It is set only if the commits come from
-	// chain nodes that are not validators of this network, and that may therefore lag behind the chain.
+	// chain nodes that are not validators of this network, and that might therefore lag behind the chain.
 	signerGoneTime time.Time
 }
 
@@ -32,7 +32,7 @@ func (t *voteTracker) adjustForLag(commits []chain.Commit, height int64, now tim
 	}
 }
 
-// mayBeLagging reports whether the queried chain nodes may still lack blocks that the previous signer has signed.
+// mayBeLagging reports whether the queried chain nodes might still lack blocks that the previous signer has signed.
 func (t *voteTracker) mayBeLagging() bool {
 	return !t.signerGoneTime.IsZero() && t.lastReadHeight <= t.signerGoneHeight+plan.MaxLateSignatureBlocks
 }

@@ -23,9 +23,9 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
-// This file keeps a consensus key from signing again at its source, after a handover has moved the key elsewhere. To
-// release a key is to remove it from the source's pod. To fence a StatefulSet is to scale it to zero, and to add a
-// scheduling gate that keeps its pod from starting.
+// This file keeps a consensus key from signing again in the pod that had it before (the source), after a handover has
+// moved the key elsewhere. To release a key is to remove it from the source's pod. To fence a StatefulSet is to scale
+// it to zero, and to add a scheduling gate that keeps its pod from starting.
 
 func sourceSecret(ctx context.Context, s *step.Session, ordinal int) (*corev1.Secret, error) {
 	clients, name := s.ClientsOf(ordinal), s.Layout.SecretName(ordinal)
@@ -34,8 +34,8 @@ func sourceSecret(ctx context.Context, s *step.Session, ordinal int) (*corev1.Se
 }
 
 // checkKeyWillStayRemoved returns an error if a deployment tool would put the private key back into the Secret. If the
-// user has not removed the key yet, it only warns, in a dry run. Callers skip this check once the release has begun,
-// because the validator is then missing blocks.
+// Secret still holds the key, there is no removal to check yet; a dry run then logs a reminder to remove the key.
+// Callers skip this check once the release has begun, because the validator is then missing blocks.
 func checkKeyWillStayRemoved(ctx context.Context, s *step.Session, ordinal int) error {
 	secret, err := sourceSecret(ctx, s, ordinal)
 	if err != nil {
@@ -107,8 +107,8 @@ func checkKeyNotRestored(ctx context.Context, s *step.Session, ordinal int) erro
 }
 
 // fenceSource fences the source of a key that moves to another network. It does not wait for the pod, and only warns of
-// a failure. The reason is that the validator misses blocks until the run ends and prints the height that the user
-// needs to start the destination.
+// a failure. The run must end quickly: only then does it print the height that the user needs to start the destination,
+// and until then the validator misses blocks.
 func fenceSource(ctx context.Context, s *step.Session, ordinal int) {
 	ctx, cancel := context.WithTimeout(ctx, sourceTimeout)
 	defer cancel()
@@ -126,7 +126,8 @@ func fenceSource(ctx context.Context, s *step.Session, ordinal int) {
 		err = gate.FenceOldNode(ctx, s, ordinal, s.Layout.Cluster(ordinal))
 	}
 	if err != nil {
-		s.Log.Warn("pod "+s.Layout.PodName(ordinal)+" is not fenced, and would double-sign if the private key returned to its Secret: remove the key from every manifest",
+		s.Log.Warn("pod "+s.Layout.PodName(ordinal)+
+			" is not fenced, and would double-sign if the private key returned to its Secret: remove the key from every manifest",
 			"error", err)
 		return
 	}
@@ -169,8 +170,9 @@ func checkNotFenced(ctx context.Context, s *step.Session, ordinal int) error {
 			moveCommand(s, ordinal, s.Layout.Cluster(ordinal)))
 }
 
-// UnfenceSuccessors starts fenced chain nodes again for their successors. A successor is a new validator whose keys
-// have replaced the moved key in the Secret. The function does nothing in a dry run.
+// UnfenceSuccessors removes the fence from the StatefulSets with the given ordinals, and starts their pods. Each of
+// them was fenced when its key moved away, and is now reused for a successor: a new validator whose keys the user has
+// put into the Secret. The function does nothing in a dry run.
 func UnfenceSuccessors(ctx context.Context, s *step.Session, workloads *workload.NodeStates, successors roster.Ordinals) error {
 	if s.LockHold == nil {
 		return nil

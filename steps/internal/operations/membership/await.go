@@ -77,13 +77,13 @@ func awaitRemoval(ctx context.Context, s *step.Session, timeouts readiness.Patie
 	initial := initialHeights{}
 	timeout := step.WaitLimit{Blocks: 1, MinDuration: timeouts.ReadyTimeout} // a halt ends the wait sooner
 	err = s.WaitOnBlocks(ctx, "the chain to produce a block",
-		timeout, timeouts.ReadyPoll, func(ctx context.Context, liveness *step.BlockMonitor) (step.PollResult, error) {
+		timeout, timeouts.ReadyPoll, func(ctx context.Context, blockMonitor *step.BlockMonitor) (step.PollResult, error) {
 			nodes, _ := s.QueryNodeStatus(ctx, s.DesiredValidators)
 			initialHeight, hasNewBlock := initial.observe(nodes)
-			if liveness.IsHaltSuspected() {
+			if blockMonitor.IsHaltSuspected() {
 				return step.Failed(errHalted), nil
 			}
-			return step.DoneIf(hasNewBlock || liveness.IsIdle(), fmt.Sprintf("a block after height %d", initialHeight)), nil
+			return step.DoneIf(hasNewBlock || blockMonitor.IsIdle(), fmt.Sprintf("a block after height %d", initialHeight)), nil
 		})
 	switch halted := errors.Is(err, errHalted); {
 	case halted && isHaltedForUpgrade(ctx, s): // the removed pods are not the cause
@@ -107,21 +107,22 @@ func isHaltedForUpgrade(ctx context.Context, s *step.Session) bool {
 	return err == nil && planned.Height > 0 && planned.Height <= highestSyncedHeight(ctx, s)
 }
 
-// Await waits until the desired validators' pods are ready and their nodes are synced. The joining validators have no
-// stake yet, so it suffices that one of them is ready; the others are returned as stillStarting. A new pod that cannot
-// start ends the wait, and is removed again if its validator never had a stake.
+// Await waits until the desired validators' pods are ready and their nodes are synced. joining are the new validators,
+// which have no stake yet. It suffices that one of them is ready, because the next step can begin with its stake; the
+// others are returned as stillStarting. A new pod that cannot start ends the wait, and is removed again if its
+// validator never had a stake.
 func Await(ctx context.Context, s *step.Session, timeouts readiness.Patience, joining []int) (stillStarting []int, err error) {
 	watcher := readiness.NewWatcher(s, timeouts)
 	var notReady map[int]string // what each validator is waiting for, by ordinal
 	timeout := timeouts.StartLimit(s.Network)
 	err = s.WaitWithEvents(ctx, s.Workload.WatchPods, "validators ready",
-		timeout, timeouts.ReadyPoll, gate.WithPodActions(s, func(ctx context.Context, effects *gate.PodActions) (step.PollResult, error) {
+		timeout, timeouts.ReadyPoll, gate.WithPodActions(s, func(ctx context.Context, podActions *gate.PodActions) (step.PollResult, error) {
 			workloads, err := listWorkloads(ctx, s)
 			if err != nil {
 				return step.PollResult{}, err
 			}
 			if isBlockedByLeavingPod(s, workloads) {
-				effects.StartDelayedPodsOf = workloads // after this poll, start the pods that the StatefulSet controller holds back
+				podActions.StartDelayedPodsOf = workloads // after this poll, start the pods that the StatefulSet controller holds back
 			}
 			watcher.Observe(ctx, workloads, validatorsWithKeyHere(s))
 			makesProgress := slices.ContainsFunc(validatorsWithKeyHere(s), watcher.IsProgressing)
@@ -180,7 +181,7 @@ func addTimeoutAdvice(ctx context.Context, s *step.Session, err error, unready [
 }
 
 // isBlockedByLeavingPod reports whether a validator that is leaving, or whose key has moved to another network, has an
-// unready pod. That pod may never become ready again, and a StatefulSet with OrderedReady does not create the pods
+// unready pod. That pod might never become ready again, and a StatefulSet with OrderedReady does not create the pods
 // above it.
 func isBlockedByLeavingPod(s *step.Session, workloads *workload.NodeStates) bool {
 	hasUnreadyPod := func(ordinal int) bool {
@@ -190,13 +191,13 @@ func isBlockedByLeavingPod(s *step.Session, workloads *workload.NodeStates) bool
 }
 
 // validatorsWithKeyHere returns the desired validators, except those whose key has moved to another network. The chain
-// node of such a validator may have no key, and then never becomes ready.
+// node of such a validator might have no key, and then never becomes ready.
 func validatorsWithKeyHere(s *step.Session) roster.Ordinals {
 	return s.DesiredValidators.Without(census.ValidatorsWithMovedKey(s.Network))
 }
 
-// areEnoughReady reports whether the wait can end: every validator is ready, or only some of the joining validators are
-// not.
+// areEnoughReady reports whether the wait can end. All existing validators must be ready. If any validators are
+// joining, at least one of them must be ready too.
 func areEnoughReady(notReady map[int]string, joining []int) bool {
 	for ordinal := range notReady {
 		if !slices.Contains(joining, ordinal) {
@@ -206,8 +207,9 @@ func areEnoughReady(notReady map[int]string, joining []int) bool {
 	return len(notReady) == 0 || len(notReady) < len(joining)
 }
 
-// hasGap reports whether a pod is missing at a lower ordinal than an existing pod. If Kubernetes refuses to create
-// the missing pod, a stake for the higher validator would prevent the rollback of the scale-up.
+// hasGap reports whether a pod is missing at a lower ordinal than an existing pod. No validator should be staked in
+// that state. If Kubernetes refuses to create the missing pod, the scale-up is rolled back, which removes the higher
+// pods too, and that is impossible once one of them has a stake.
 func hasGap(workloads *workload.NodeStates, ordinals roster.Ordinals) bool {
 	absent := workloads.NodesMissingPods(ordinals)
 	return len(absent) > 0 && slices.ContainsFunc(ordinals, func(ordinal int) bool { return ordinal > absent[0] && workloads.ByOrdinal[ordinal].Pod != nil })
@@ -222,9 +224,9 @@ func joinByOrdinal(messages map[int]string) string {
 	return fault.JoinClauses(sorted)
 }
 
-// isPlannedSurplus reports whether the pods above the desired count were already running when a replacement of
-// validators was planned. A replacement first scales up and then scales down, and its scale-up part does not stop those
-// pods.
+// isPlannedSurplus reports whether it is expected that more pods run than are desired. The operation replace first
+// scales up and then scales down. During its scale-up part, extra pods that were already running at the time of the
+// plan keep running.
 func isPlannedSurplus(s *step.Session, running int) bool {
 	recorded, err := plan.FromStatus(s.Network.Status.LastOperation)
 	onlyAdds := err == nil && operation.Get(s.EffectiveOperation()).OnlyStakes()
@@ -238,7 +240,8 @@ func listWorkloads(ctx context.Context, s *step.Session) (*workload.NodeStates, 
 		return workloads, err
 	}
 	if workloads.SharedStatefulSet != nil { // all validators share one StatefulSet
-		if replicas := workloads.Layout.ValidatorCountForReplicas(workload.Replicas(workloads.SharedStatefulSet)); replicas != len(s.DesiredValidators) && !isPlannedSurplus(s, replicas) {
+		replicas := workloads.Layout.ValidatorCountForReplicas(workload.Replicas(workloads.SharedStatefulSet))
+		if replicas != len(s.DesiredValidators) && !isPlannedSurplus(s, replicas) {
 			return nil, fault.New(fault.Refused, "StatefulSet %s was scaled to %d by another client while this run was scaling it to %d",
 				workloads.SharedStatefulSet.Name, replicas, len(s.DesiredValidators)).
 				WithAdvice("find out which client scaled it, then %s", remedy.ChooseCount.WithText("run the command again with the intended count"))
@@ -305,13 +308,14 @@ func addUnsyncedNodes(ctx context.Context, s *step.Session, notReady map[int]str
 		}
 	}
 	nodes, errs := s.QueryNodeStatus(ctx, ordinals)
-	// Build just enough of the observed state to call its Synced method.
+	// Fill in just enough of a Census, the observed state of the pods and the chain, to call its IsSynced method.
 	observed := &census.Census{}
 	for _, node := range nodes {
 		observed.Height = max(observed.Height, node.Height)
 	}
 	for _, ordinal := range ordinals {
-		// A node needs no peers if its validator runs the chain alone.
+		// A node without peers normally does not count as synced. It does if the consensus set shows that its validator
+		// has a quorum alone.
 		if node, ok := nodes[ordinal]; ok && node.Peers == 0 {
 			if set, isOnlyValidator := s.ProducesBlocksAlone(ctx, ordinal, &node); isOnlyValidator {
 				observed.ConsensusSet = set
@@ -320,7 +324,8 @@ func addUnsyncedNodes(ctx context.Context, s *step.Session, notReady map[int]str
 		if err := errs[ordinal]; err != nil && fault.HasCode(err, fault.Config) {
 			return err
 		}
-		validator := census.Validator{Ordinal: ordinal, Pod: &corev1.Pod{}, NodeErr: errs[ordinal], Identity: chain.Identity{Address: recordedAddress(s, ordinal)}}
+		validator := census.Validator{Ordinal: ordinal, Pod: &corev1.Pod{}, NodeErr: errs[ordinal],
+			Identity: chain.Identity{Address: recordedAddress(s, ordinal)}}
 		if node, ok := nodes[ordinal]; ok {
 			validator.Node = &node
 		}
@@ -344,7 +349,7 @@ func addUnsyncedNodes(ctx context.Context, s *step.Session, notReady map[int]str
 // returns an error, which describes the halt.
 func restorePods(ctx context.Context, s *step.Session, recorded plan.Plan) error {
 	removed := "pods"
-	if len(recorded.PodsToStop) > 0 { // the status omits the names of a long plan
+	if len(recorded.PodsToStop) > 0 { // the list is empty if the plan was too long to store in full
 		removed = fault.JoinNames(recorded.PodsToStop)
 	}
 	haltErr := fault.New(fault.Refused, "the chain halted after the removal of %s", removed)
@@ -385,8 +390,8 @@ func recordedAddress(s *step.Session, ordinal int) string {
 }
 
 // mustKeepPod reports whether a validator keeps its pod after a failed scale-up. A ready pod normally stays. But if
-// Kubernetes has refused to create the stuck pod, ready pods are removed too: a pod with a higher ordinal may have used
-// up the ResourceQuota.
+// Kubernetes has refused to create the stuck pod (the new pod that cannot start), ready pods without a stake are
+// removed too, because one of them might have used up the ResourceQuota.
 func mustKeepPod(s *step.Session, validator census.Validator, stuck *readiness.StuckError) bool {
 	staked := validator.SetEntry != nil || validator.StakingRecord.Status != chain.Unstaked || network.InFlightTxOf(s.Network, validator.Ordinal) != nil
 	return staked || (workload.IsReady(validator.Pod) && !stuck.CreationRejected)

@@ -40,7 +40,8 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, abandonDe
 	}
 	res, err := planFromCensus(ctx, s, observed, opts, powerPerStake, abandonDelegations)
 	if err != nil && s.LockHold != nil {
-		// The load-keys step has added the new validators to status.roster. They will not join now, so remove them.
+		// The earlier load-keys step has added the new validators to status.roster. The planning has failed, so they
+		// will not join: remove them.
 		removeUnjoined := func(vnet *v1alpha1.ValidatorNetwork) bool { return network.DropUnstartedValidators(vnet, observed) }
 		if _, err := s.Store.UpdateStatus(ctx, s.LockHold.Token(), removeUnjoined); err != nil {
 			s.Log.Warn("cannot remove the validators that did not join from the roster", "error", err)
@@ -67,7 +68,8 @@ func planFromCensus(
 		return step.Result{}, err
 	}
 	if !operation.Get(s.Common.Operation).OnlyStakes() {
-		// Find out which waiting validators would take the free places in a full active set.
+		// If the chain's active set is full, other validators wait for a place in it. Find out which of them would take
+		// the places of the leaving validators.
 		if err := s.ReadWaitingValidators(ctx, observed, plan.LeavingValidators(observed, s.DesiredValidators)); err != nil {
 			return step.Result{}, err
 		}
@@ -113,7 +115,7 @@ func checkPodChangesAllowed(ctx context.Context, s *step.Session, workloads *wor
 		return err
 	}
 	pods := workloads.ValidatorsAfterScaling(s.DesiredValidators)
-	if len(scalePlan.PodsToStart) > 0 { // leaving pods are stopped later
+	if len(scalePlan.PodsToStart) > 0 { // the pods of leaving validators keep running until a later step stops them
 		pods = pods.Union(workloads.ExpectedValidators())
 	}
 	return s.Workload.DryRunScale(ctx, pods)
@@ -158,13 +160,14 @@ func RecordMembers(ctx context.Context, s *step.Session, running int) (err error
 	}
 	// In a network that spans several Kubernetes clusters, each cluster has a copy of the ValidatorNetwork, and a
 	// manual edit changes only one copy. The spec is then written even if it is unchanged: the write carries this run's
-	// lock token, which makes that version the newest in all clusters.
+	// fencing token, and the copies are ordered by that token, so the edited spec then wins in all clusters.
 	editedManually := s.Network.Spec.Clusters != nil && s.Network.Spec.Token != s.LockHold.Token()
 	desired := network.MembershipOf(s.Layout, s.DesiredValidators)
 	if operation.Get(s.Common.Operation).Removes() && s.Layout.HasMembers() {
-		// For a removal by name, first drop the names from status.members. The write below changes the spec before the
-		// status. If the run died between the two, and the user then cleared the name from spec.retired, the lower
-		// count would remove a different validator.
+		// For a removal by name, first drop the names from status.members. The reason is that SetMembership below
+		// writes the spec first and the status second. Suppose that the run died in between, and the user then cleared
+		// the name from spec.retired. The status would still list the removed validator, so the lower count in the spec
+		// would remove a different validator.
 		s.Network, err = s.Store.UpdateStatus(ctx, s.LockHold.Token(), func(vnet *v1alpha1.ValidatorNetwork) bool {
 			members := roster.Members(vnet)
 			vnet.Status.Members = slices.DeleteFunc(slices.Clone(members), func(name string) bool { return slices.Contains(s.Common.Names, name) })
@@ -226,7 +229,8 @@ func takeCensusOrRestorePods(ctx context.Context, s *step.Session, opts planning
 	}
 	missing := plan.MissingPods(s.Network, workloads, s.DesiredValidators)
 	switch {
-	case len(missing) == 0 || len(missing.Without(workloads.ValidatorsAfterScaling(s.DesiredValidators))) > 0: // a scale-up starts no more pods than requested
+	case len(missing) == 0 || len(missing.Without(workloads.ValidatorsAfterScaling(s.DesiredValidators))) > 0:
+		// Nothing is missing, or the requested count does not cover all missing pods.
 		return nil, censusErr
 	case s.LockHold == nil:
 		return nil, fault.New(fault.Transient, "no plan is possible while %s have no pod", strings.Join(workloads.Layout.Names(missing), ", ")).
@@ -239,8 +243,9 @@ func takeCensusOrRestorePods(ctx context.Context, s *step.Session, opts planning
 // finishesScaleDown reports whether the reconcile step has started this run to finish a scale-down whose count is
 // already recorded.
 func finishesScaleDown(s *step.Session) bool {
-	// A test can disable the safety check that prevents this halt. The repair is then disabled too, or it would hide
-	// the halt from the test.
+	// A result of true lets takeCensusOrRestorePods repair a chain that has halted because pods were scaled away. A
+	// test can disable the safety check that prevents such a halt. Disable the repair too in that case, because it
+	// would hide the halt from the test.
 	if control.Disabled("scaled-away-while-joining") {
 		return false
 	}

@@ -19,8 +19,8 @@ import (
 )
 
 // checkLaterSteps predicts whether a later step of this run would fail, and returns that error now, before anything has
-// changed. If the run also has urgent work, the function only adds a warning to the plan. The run then does that work,
-// and fails when it reaches the later step.
+// changed. If the run also has urgent work (see hasUrgentWork), the function only adds a warning to the plan. The run
+// then does that work, and fails when it reaches the later step.
 func checkLaterSteps(
 	ctx context.Context, s *step.Session, observed *census.Census, scalePlan *plan.Plan, timeouts readiness.Patience,
 ) error {
@@ -62,16 +62,16 @@ func hasUrgentWork(s *step.Session, observed *census.Census, scalePlan *plan.Pla
 	if len(scalePlan.PodsToStart) > 0 && len(plan.MissingPods(s.Network, observed.NodeStates, s.DesiredValidators)) > 0 {
 		return true
 	}
-	allNewValidatorsCanJoin := true // a replacement unstakes only after all new validators have joined
+	allNewValidatorsCanJoin := true // the operation replace unstakes only after all new validators have joined
 	for _, change := range scalePlan.Changes {
-		validator, effect := observed.Get(change.Ordinal), chain.TxKind(change.Action)
+		validator, txKind := observed.Get(change.Ordinal), chain.TxKind(change.Action)
 		notSigning := validator.SetEntry != nil && !observed.CountsAsLive(validator.Identity.Address)
 		switch {
 		case errorsByOrdinal[change.Ordinal] != nil:
-			allNewValidatorsCanJoin = allNewValidatorsCanJoin && effect == chain.TxUnstake
-		case effect == chain.TxUnjail, change.Pod == s.Common.SignedTx.Validator:
+			allNewValidatorsCanJoin = allNewValidatorsCanJoin && txKind == chain.TxUnstake
+		case txKind == chain.TxUnjail, change.Pod == s.Common.SignedTx.Validator:
 			return true
-		case effect == chain.TxUnstake && notSigning && allNewValidatorsCanJoin:
+		case txKind == chain.TxUnstake && notSigning && allNewValidatorsCanJoin:
 			return true
 		}
 	}

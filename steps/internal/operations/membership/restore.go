@@ -20,13 +20,13 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/recovery"
 )
 
-// doubleSignCheckTimeout bounds the wait until the keys of the pods to start have not signed for a number of blocks. It
-// equals the default of the scale step.
+// doubleSignCheckTimeout bounds the double-sign check: before a pod starts, its key must not have signed for a number
+// of blocks. The value equals the scale step's default for that wait.
 var doubleSignCheckTimeout = step.WaitLimit{Blocks: 30, MinDuration: 2 * time.Minute}
 
 // RestoreUnchanged starts the missing pods of the validators whose Secrets still hold the keys recorded in the status.
 // It is called when a scale-up fails because another validator's Secret holds a wrong key. The missing pods should
-// start anyway: the chain may need them for its quorum, and would jail their validators.
+// start anyway: the chain might need them for its quorum, and would jail their validators.
 func RestoreUnchanged(ctx context.Context, s *step.Session, workloads *workload.NodeStates) error {
 	missing := missingWithRecordedKeys(ctx, s, workloads)
 	if len(missing) == 0 {
@@ -53,7 +53,8 @@ func RestoreUnchanged(ctx context.Context, s *step.Session, workloads *workload.
 	}
 	// Fail if a pod was stopped during the wait, or a Secret has changed. The double-sign check has not covered that
 	// change.
-	if len(workloads.ExpectedValidators().Without(observed.NodeStates.ExpectedValidators())) > 0 || !slices.Equal(missing, missingWithRecordedKeys(ctx, s, observed.NodeStates)) {
+	podWasStopped := len(workloads.ExpectedValidators().Without(observed.NodeStates.ExpectedValidators())) > 0
+	if podWasStopped || !slices.Equal(missing, missingWithRecordedKeys(ctx, s, observed.NodeStates)) {
 		return fault.New(fault.Transient, "the pods or the Secrets have changed during the double-sign check")
 	}
 	changed, err := setRunningPods(ctx, s, observed, missing.Union(observed.NodeStates.ExpectedValidators()))
@@ -68,7 +69,8 @@ func RestoreUnchanged(ctx context.Context, s *step.Session, workloads *workload.
 func missingWithRecordedKeys(ctx context.Context, s *step.Session, workloads *workload.NodeStates) (pods roster.Ordinals) {
 	for _, ordinal := range plan.MissingPods(s.Network, workloads, s.DesiredValidators) {
 		entry := network.RosterEntryOf(s.Network, ordinal)
-		// An unfinished change of the key or of the chain data may have stopped the pod on purpose.
+		// An unfinished change of the key or of the chain data might have stopped the pod on purpose. KeepsRevision is
+		// true for exactly those changes.
 		canStart := entry != nil && !transition.TraitsOf(entry.Transition).KeepsRevision()
 		if canStart && admission.CheckAndRecordKeyFromStatus(ctx, s, workloads, ordinal, &v1alpha1.Transition{}) == nil {
 			pods = append(pods, ordinal)

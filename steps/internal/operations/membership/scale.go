@@ -22,11 +22,11 @@ import (
 )
 
 // This file starts and stops validator pods for a scale-up or scale-down. A pod stops only after its validator has left
-// the consensus set. A pod starts only after the double-sign check: its key must not have signed the last plan.UnsignedBlocksBeforeHandover
-// blocks. The checks work on a census, which is a snapshot of the pods and the chain.
+// the consensus set. A pod starts only after the double-sign check: its key must not have signed the last
+// plan.UnsignedBlocksBeforeHandover blocks. The checks work on a census, which is a snapshot of the pods and the chain.
 
-// Scale starts and stops pods until the desired validators run. doubleSignTimeout bounds the double-sign check.
-// finishers complete the restarts that earlier runs have left, once the pods run.
+// Scale starts and stops pods until the desired validators run. doubleSignTimeout bounds the double-sign check. Once
+// the pods run, the functions in finishers complete any restarts that earlier runs have left unfinished.
 func Scale(
 	ctx context.Context, s *step.Session, finishers pending.Finishers, timeouts readiness.Patience, doubleSignTimeout step.WaitLimit,
 ) (step.Result, error) {
@@ -41,15 +41,15 @@ func Scale(
 		return step.Result{Message: "the validators' pods are managed by another tool"}, nil
 	}
 	podsToRun := observed.NodeStates.ValidatorsAfterScaling(s.DesiredValidators)
-	if operation.Get(s.EffectiveOperation()).OnlyStakes() { // leaving pods are stopped later
+	if operation.Get(s.EffectiveOperation()).OnlyStakes() { // the pods of leaving validators keep running until a later step stops them
 		podsToRun = podsToRun.Union(observed.NodeStates.ExpectedValidators())
 	}
 	if err := checkPodsCanStop(observed, podsToRun); err != nil {
 		if !s.IsChainIdle(ctx, observed) {
 			return step.Result{}, err
 		}
-		// The chain produces blocks only for transactions, so a validator that has left may remain in the last block's
-		// set. Check the set of the next block instead.
+		// The chain produces blocks only for transactions, so a validator that has left might remain in the last
+		// block's set. Check the set of the next block instead.
 		observed, err = s.TakeCensus(ctx, census.Options{DesiredValidators: s.DesiredValidators, UseNextBlockSet: true})
 		if err == nil {
 			err = checkPodsCanStop(observed, podsToRun)
@@ -79,8 +79,8 @@ func Scale(
 	return step.Result{Message: msg}, err
 }
 
-// describeScaling returns the step's message. It counts pods rather than validators, because a removed validator or
-// one that has not joined yet may also have a pod.
+// describeScaling returns the step's message. It counts pods rather than validators, because a removed validator or one
+// that has not joined yet might also have a pod.
 func describeScaling(before *census.Census, podsToRun roster.Ordinals) string {
 	previousCount := len(before.NodeStates.ExpectedValidators())
 	if statefulSet := before.NodeStates.SharedStatefulSet; statefulSet != nil {
@@ -90,8 +90,8 @@ func describeScaling(before *census.Census, podsToRun roster.Ordinals) string {
 }
 
 // checkDirection returns an error if the number of pods has moved past the desired count since the plan, so that a
-// scale-up would have to stop pods, or a scale-down to start them. A replacement has both parts: it first scales up,
-// and then down.
+// scale-up would have to stop pods, or a scale-down to start them. The operation replace has both parts: it first
+// scales up, and then down.
 func checkDirection(s *step.Session, observed *census.Census) error {
 	err := plan.CheckScaleDirection(string(s.EffectiveOperation()), observed, s.DesiredValidators)
 	switch {
@@ -100,7 +100,8 @@ func checkDirection(s *step.Session, observed *census.Census) error {
 	case operation.Get(s.EffectiveOperation()).OnlyStakes(): // a later step of the replacement stops the surplus pods
 		return nil
 	}
-	return fault.New(fault.Config, "%s needs %d running validators, but only %d are running", s.Common.Operation, len(s.DesiredValidators), observed.CurrentValidatorCount()).
+	return fault.New(fault.Config, "%s needs %d running validators, but only %d are running", s.Common.Operation, len(s.DesiredValidators),
+		observed.CurrentValidatorCount()).
 		WithAdvice("start the missing pods: %s", remedy.Scale(len(s.DesiredValidators)))
 }
 
@@ -118,8 +119,8 @@ func StartPods(ctx context.Context, s *step.Session, doubleSignTimeout step.Wait
 	return err
 }
 
-// setRunningPods makes exactly the given pods run. It reads the ValidatorNetwork again, because a new image for an
-// upgrade may have been written to the pod templates since the plan.
+// setRunningPods makes exactly the given pods run. It reads the ValidatorNetwork again, because the image of a future
+// upgrade might have been written to the pod templates since the plan, and no pod must start with that image too early.
 func setRunningPods(ctx context.Context, s *step.Session, observed *census.Census, podsToRun roster.Ordinals) (changed bool, err error) {
 	vnet, err := s.Store.Get(ctx)
 	if err != nil {
@@ -142,21 +143,22 @@ func checkPodsCanStop(observed *census.Census, podsToRun roster.Ordinals) error 
 		if podsToRun.Has(validator.Ordinal) || !observed.NodeStates.ByOrdinal[validator.Ordinal].ExpectsPod {
 			continue
 		}
-		// This validator's key is recorded as being in another network. Its node may have that key anyway: a restarted
-		// node loads whatever key is in its Secret, even before the handover operation has approved the key.
+		// If the validator's key is recorded as being in another network, its node might have that key anyway: a
+		// restarted node loads whatever key is in its Secret, even before the handover operation has approved the key.
 		if validator.HasMovedKey() && validator.Node != nil && validator.Node.Address != validator.Identity.Address {
 			if _, keyIsInSet := observed.ConsensusSet.Find(validator.Node.Address); keyIsInSet {
 				return fault.New(fault.Refused, "%s is not stopped, because its node runs with key %s of the consensus set",
 					observed.DisplayName(validator.Ordinal), validator.Node.Address).
 					WithAdvice("if the source network still signs, %s and delete the pod now; otherwise finish the move: %s",
 						remedy.UseTemporaryKey.WithText("restore the temporary key in the Secret"),
-						remedy.Handover(observed.NodeStates.Layout.Name(validator.Ordinal)).WithParameter(operation.ParamSide, "in").WithParameter(operation.ParamFloor, "HEIGHT"))
+						remedy.Handover(observed.NodeStates.Layout.Name(validator.Ordinal)).WithParameter(operation.ParamSide, "in").
+							WithParameter(operation.ParamFloor, "HEIGHT"))
 			}
 		}
 		switch status := validator.StakingRecord.Status; {
 		case validator.SetEntry != nil:
 			inSet = append(inSet, fmt.Sprintf("%s (power %d)", observed.DisplayName(validator.Ordinal), validator.SetEntry.Power))
-		case status == chain.Bonded || status == chain.Waiting: // it may enter the set with the next block
+		case status == chain.Bonded || status == chain.Waiting: // the validator could enter the set with the next block
 			staked = append(staked, fmt.Sprintf("%s (%s)", observed.DisplayName(validator.Ordinal), status))
 		}
 	}
@@ -182,21 +184,21 @@ func checkPeersStayConnected(ctx context.Context, s *step.Session, observed *cen
 	return plan.CheckRemovalConnectivity(observed, leaving)
 }
 
-// awaitSafeStart waits until the new pods can start without double-signing. It returns the census that shows this. For
+// awaitSafeStart waits until the new pods can start without double-signing. It returns the census of its last poll. For
 // a validator that has just left the set, the wait takes plan.UnsignedBlocksBeforeHandover blocks.
 func awaitSafeStart(
 	ctx context.Context, s *step.Session, observed *census.Census, podsToRun roster.Ordinals, timeout step.WaitLimit,
 ) (*census.Census, error) {
 	history, initialHeight := pollHistory{podGoneHeights: map[int]int64{}}, observed.Height
 	err := s.WaitOnBlocks(ctx, "the double-sign check of new pods",
-		timeout, time.Second, func(ctx context.Context, liveness *step.BlockMonitor) (_ step.PollResult, err error) {
+		timeout, time.Second, func(ctx context.Context, blockMonitor *step.BlockMonitor) (_ step.PollResult, err error) {
 			if observed == nil {
 				if observed, err = s.TakeCensus(ctx, census.Options{DesiredValidators: s.DesiredValidators}); err != nil {
 					return step.PollResult{}, err
 				}
 			}
-			history.chainAdvanced = observed.Height > initialHeight || liveness.BlockCount() > 0
-			history.halted = liveness.IsHaltSuspected()
+			history.chainAdvanced = observed.Height > initialHeight || blockMonitor.BlockCount() > 0
+			history.halted = blockMonitor.IsHaltSuspected()
 			waitingFor, err := checkPodsCanStart(ctx, s, observed, podsToRun, history)
 			if waitingFor == "" && err == nil {
 				return step.Done(), nil
@@ -233,9 +235,11 @@ func checkPodsCanStart(
 		}
 		// Consider the pods that are to be started. Skip a surplus pod that the StatefulSet controller has not deleted
 		// yet: it simply keeps running, so no new process starts.
-		if podsToRun.Has(validator.Ordinal) && !observed.NodeStates.ByOrdinal[validator.Ordinal].ExpectsPod && !observed.NodeStates.IsScaleDownBlocked(validator.Ordinal) {
+		if podsToRun.Has(validator.Ordinal) && !observed.NodeStates.ByOrdinal[validator.Ordinal].ExpectsPod &&
+			!observed.NodeStates.IsScaleDownBlocked(validator.Ordinal) {
 			if validator.Pod != nil {
-				return fmt.Sprintf("the old pod of %s to terminate, so that no second process starts with its key", observed.DisplayName(validator.Ordinal)), nil
+				return fmt.Sprintf("the old pod of %s to terminate, so that no second process starts with its key",
+					observed.DisplayName(validator.Ordinal)), nil
 			}
 			if history.podGoneHeights[validator.Ordinal] == 0 {
 				history.podGoneHeights[validator.Ordinal] = observed.Height
@@ -257,7 +261,8 @@ func checkPodsCanStart(
 	}
 	if commitCount := int64(len(commits)); commitCount < min(plan.UnsignedBlocksBeforeHandover, lastHeight) && !history.halted {
 		return fmt.Sprintf("%d blocks to check for signatures: the nodes have %d, starting at height %d%s",
-			plan.UnsignedBlocksBeforeHandover, commitCount, lastHeight-commitCount+1, observed.WaitEstimateSuffix(int(plan.UnsignedBlocksBeforeHandover-commitCount))), nil
+			plan.UnsignedBlocksBeforeHandover, commitCount, lastHeight-commitCount+1,
+			observed.WaitEstimateSuffix(int(plan.UnsignedBlocksBeforeHandover-commitCount))), nil
 	}
 	return checkRecentVotes(observed, starting, commits, history)
 }
@@ -269,7 +274,7 @@ func checkRecentVotes(
 ) (waitingFor string, err error) {
 	lastHeight := observed.Commits[len(observed.Commits)-1].Height
 	for _, validator := range starting {
-		title := observed.DisplayName(validator.Ordinal)
+		displayName := observed.DisplayName(validator.Ordinal)
 		for _, commit := range slices.Backward(commits) {
 			if !commit.Voted(validator.Identity.Address) {
 				continue
@@ -280,19 +285,21 @@ func checkRecentVotes(
 				// with higher ordinals without it, and the halted chain needs those.
 			case validator.SetEntry == nil: // the validator signed while it was in the set, and cannot sign now
 				return fmt.Sprintf("the key of %s to sign nothing for %d blocks: it signed block %d of %d%s",
-					title, plan.UnsignedBlocksBeforeHandover, commit.Height, lastHeight, observed.WaitEstimateSuffix(blocksUntilSafeStart(commit.Height, lastHeight))), nil
+					displayName, plan.UnsignedBlocksBeforeHandover, commit.Height, lastHeight,
+					observed.WaitEstimateSuffix(blocksUntilSafeStart(commit.Height, lastHeight))), nil
 			case history.halted:
 				// The pod may start, because no other process can sign on a halted chain.
 			case !history.chainAdvanced:
-				return fmt.Sprintf("a block after height %d; without one, the chain is halted and %s may start", observed.Height, title), nil
+				return fmt.Sprintf("a block after height %d; without one, the chain is halted and %s may start", observed.Height, displayName), nil
 			case commit.Height <= podGoneHeight+plan.MaxLateSignatureBlocks: // the vote came from the validator's own pod, before it stopped
 				return fmt.Sprintf("the key of %s to sign nothing for %d blocks: it signed block %d of %d; its pod has been gone since block %d%s",
-					title, plan.UnsignedBlocksBeforeHandover, commit.Height, lastHeight, podGoneHeight, observed.WaitEstimateSuffix(blocksUntilSafeStart(commit.Height, lastHeight))), nil
+					displayName, plan.UnsignedBlocksBeforeHandover, commit.Height, lastHeight, podGoneHeight,
+					observed.WaitEstimateSuffix(blocksUntilSafeStart(commit.Height, lastHeight))), nil
 			default:
 				return "", fault.New(fault.Refused, "the key %s of %s signed block %d, although %s is not running here: starting it would double-sign",
-					validator.Identity.Address, title, commit.Height, title).
-					WithAdvice("%s, wait %d blocks, and %s", remedy.StopSigner.WithText("stop the other process that uses the key"), plan.UnsignedBlocksBeforeHandover,
-						remedy.RunCommandAgain)
+					validator.Identity.Address, displayName, commit.Height, displayName).
+					WithAdvice("%s, wait %d blocks, and %s", remedy.StopSigner.WithText("stop the other process that uses the key"),
+						plan.UnsignedBlocksBeforeHandover, remedy.RunCommandAgain)
 			}
 		}
 	}

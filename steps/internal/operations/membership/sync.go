@@ -27,7 +27,7 @@ func checkNewNodesCanSync(ctx context.Context, s *step.Session, observed *census
 	if appliedIndex < 0 || s.Network.Annotations[ownSyncAnnotation] == "true" {
 		return nil
 	}
-	// A staked validator already has a volume with chain data, so its pod may always start again.
+	// A staked validator already has a volume with chain data, so its pod needs no such check.
 	startsNewNode := slices.ContainsFunc(s.DesiredValidators.Without(observed.NodeStates.ExpectedValidators()), func(ordinal int) bool {
 		validator := observed.Get(ordinal)
 		return validator == nil || !validator.IsStaked()
@@ -35,7 +35,7 @@ func checkNewNodesCanSync(ctx context.Context, s *step.Session, observed *census
 	var readyPods []*corev1.Pod
 	for _, ordinal := range observed.NodeStates.ExpectedValidators() {
 		switch current := observed.NodeStates.ByOrdinal[ordinal]; {
-		case current.MayRunCosmovisor(): // the pod runs Cosmovisor, which has every binary
+		case current.MayRunCosmovisor(): // assume that the new pods run Cosmovisor too, with every earlier binary
 			return nil
 		case workload.IsReady(current.Pod):
 			readyPods = append(readyPods, current.Pod)

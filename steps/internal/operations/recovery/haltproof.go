@@ -34,16 +34,18 @@ var errNotHalted = errors.New("the chain is not halted")
 // haltProofTimeout limits proveHalt. It is longer than the time without blocks after which a chain counts as halted.
 var haltProofTimeout = step.WaitLimit{Blocks: 3, MinDuration: 2 * time.Minute}
 
-// minDowntime is how long the validators must be unable to vote if no synced node responds.
+// minDowntime applies if no synced node responds. The halt then counts as proven only after no node has reported a new
+// block for this long.
 const minDowntime = 10 * time.Second
 
 // haltProof holds the state of proveHalt between polls.
 type haltProof struct {
 	*recovery
-	firstHeight, highestBlock int64              // at the first poll, and so far
-	highestBlockSeenAt        time.Time          // when highestBlock was first seen
-	stoppedPods               map[types.UID]bool // pods whose node container was seen not running
-	possibleSigners           roster.Ordinals    // validators that may be signing, as of the last poll without a census
+	firstHeight        int64              // the first height that any node has reported
+	highestBlock       int64              // the highest height that any node has reported
+	highestBlockSeenAt time.Time          // when highestBlock was first seen
+	stoppedPods        map[types.UID]bool // pods whose node container was seen not running
+	possibleSigners    roster.Ordinals    // validators that might be signing, as of the last poll without a census
 }
 
 // proveHalt waits until none of the network's validators can be contributing to blocks, and returns the highest block
@@ -53,8 +55,8 @@ func (r *recovery) proveHalt(ctx context.Context) (height int64, err error) {
 	proof := &haltProof{recovery: r, highestBlockSeenAt: time.Now(), stoppedPods: map[types.UID]bool{}}
 	var missingEvidence string
 	err = r.session.WaitOnBlocks(ctx, "proof that the chain is halted",
-		haltProofTimeout, time.Second, func(ctx context.Context, pulse *step.BlockMonitor) (_ step.PollResult, err error) {
-			missingEvidence, err = proof.poll(ctx, pulse)
+		haltProofTimeout, time.Second, func(ctx context.Context, blockMonitor *step.BlockMonitor) (_ step.PollResult, err error) {
+			missingEvidence, err = proof.poll(ctx, blockMonitor)
 			return step.DoneIf(err == nil && missingEvidence == "", missingEvidence), err
 		})
 	if fault.HasCode(err, fault.TimedOut) && missingEvidence != "" {
@@ -65,27 +67,27 @@ func (r *recovery) proveHalt(ctx context.Context) (height int64, err error) {
 }
 
 // poll returns the evidence that is still missing, or "" if the halt is proven.
-func (p *haltProof) poll(ctx context.Context, pulse *step.BlockMonitor) (missingEvidence string, err error) {
-	snapshot, err := p.TakeCensus(ctx)
+func (p *haltProof) poll(ctx context.Context, blockMonitor *step.BlockMonitor) (missingEvidence string, err error) {
+	observed, err := p.TakeCensus(ctx)
 	if errors.Is(err, census.ErrNoConsensusData) && fault.HasCode(err, fault.Transient) {
 		return p.pollWithoutSyncedNode(ctx)
 	}
 	if err != nil {
 		return "", err
 	}
-	p.noteHeight(snapshot.Height)
-	// One block above the first height does not show that the chain runs. That block can come from a node that responds
-	// only between two crashes, and was missed by the first poll.
+	p.noteHeight(observed.Height)
+	// One block above the first height does not show that the chain runs. A crash-looping node responds only now and
+	// then. It might have had that block all along, and been down during the first poll.
 	switch {
 	case control.Disabled("halt-proof"):
 		return "", nil
-	case snapshot.Progress == census.ChainAwaitingTx, !snapshot.IsHalted() && snapshot.Height > p.firstHeight+1:
-		return "", fault.New(fault.Refused, "%w: it is at height %d", errNotHalted, snapshot.Height).
+	case observed.Progress == census.ChainAwaitingTx, !observed.IsHalted() && observed.Height > p.firstHeight+1:
+		return "", fault.New(fault.Refused, "%w: it is at height %d", errNotHalted, observed.Height).
 			WithAdvice("to restart the validators of a running chain, run: %s", remedy.Roll())
-	case !snapshot.IsHalted() || !pulse.ExpectsNoMoreBlocks():
-		return fmt.Sprintf("the halt threshold to pass without a block after height %d", snapshot.Height), nil
+	case !observed.IsHalted() || !blockMonitor.ExpectsNoMoreBlocks():
+		return fmt.Sprintf("the halt threshold to pass without a block after height %d", observed.Height), nil
 	}
-	return p.describeStartingPod(snapshot.NodeStates), nil
+	return p.describeStartingPod(observed.NodeStates), nil
 }
 
 func (p *haltProof) noteHeight(height int64) {
@@ -100,11 +102,11 @@ func (p *haltProof) noteHeight(height int64) {
 // pollWithoutSyncedNode is the poll for a chain that cannot be queried. It checks each validator's pod and node for
 // evidence that the validator does not vote.
 func (p *haltProof) pollWithoutSyncedNode(ctx context.Context) (missingEvidence string, err error) {
-	units, err := p.session.Workload.List(ctx)
+	nodeStates, err := p.session.Workload.List(ctx)
 	if err != nil {
 		return "", err
 	}
-	pods := units.Pods()
+	pods := nodeStates.Pods()
 	running := slices.Sorted(maps.Keys(pods))
 	nodes, _ := p.session.QueryNodeStatus(ctx, running)
 	p.possibleSigners = nil
@@ -118,60 +120,60 @@ func (p *haltProof) pollWithoutSyncedNode(ctx context.Context) (missingEvidence 
 		if outOfConsensus || crashed || roster.IsFollower(ordinal) {
 			continue
 		}
-		if member := network.RosterEntryOf(p.session.Network, ordinal); member == nil || plan.WasInConsensusSet(*member) {
+		if rosterEntry := network.RosterEntryOf(p.session.Network, ordinal); rosterEntry == nil || plan.WasInConsensusSet(*rosterEntry) {
 			p.possibleSigners = append(p.possibleSigners, ordinal)
 		}
 	}
 	switch {
-	case len(p.possibleSigners) > 0 && !p.lacksQuorum(units):
+	case len(p.possibleSigners) > 0 && !p.lacksQuorum(nodeStates):
 		var descriptions []string
 		for _, ordinal := range p.possibleSigners {
-			descriptions = append(descriptions, units.Layout.DisplayName(ordinal)+", whose node runs and may be signing, to report the chain's state")
+			descriptions = append(descriptions, nodeStates.Layout.DisplayName(ordinal)+", whose node runs and may be signing, to report the chain's state")
 		}
 		return fault.JoinClauses(descriptions), nil
 	case time.Since(p.highestBlockSeenAt) < minDowntime:
 		return fmt.Sprintf("%s without a block on any node", minDowntime), nil
 	}
-	return p.describeStartingPod(units), nil
+	return p.describeStartingPod(nodeStates), nil
 }
 
-// lacksQuorum reports whether the validators that may be signing have no quorum, even among this network's voting power
-// alone. Validators outside the network are unknown, so as further evidence the pods of the possible signers must be
-// unready.
-func (p *haltProof) lacksQuorum(units *workload.NodeStates) bool {
+// lacksQuorum reports whether the validators in possibleSigners are too few to produce blocks: they lack a quorum even
+// of this network's own voting power. They could still have a quorum together with validators outside the network,
+// whose state is unknown. As further evidence, none of their pods must be ready.
+func (p *haltProof) lacksQuorum(nodeStates *workload.NodeStates) bool {
 	var power quorum.Power
-	for _, member := range p.session.Network.Status.Roster {
-		power.Total += member.Power
+	for _, rosterEntry := range p.session.Network.Status.Roster {
+		power.Total += rosterEntry.Power
 	}
 	for _, ordinal := range p.possibleSigners {
-		member, pod := network.RosterEntryOf(p.session.Network, ordinal), units.ByOrdinal[ordinal].Pod
-		if member == nil || member.Power == 0 {
+		rosterEntry, pod := network.RosterEntryOf(p.session.Network, ordinal), nodeStates.ByOrdinal[ordinal].Pod
+		if rosterEntry == nil || rosterEntry.Power == 0 {
 			return false
 		}
 		if workload.IsReady(pod) || workload.IsKubernetesNodeLost(pod) {
 			return false
 		}
 	}
-	for _, ordinal := range units.Layout.ValidatorsOf(p.possibleSigners) {
+	for _, ordinal := range nodeStates.Layout.ValidatorsOf(p.possibleSigners) {
 		power.Live += network.RosterEntryOf(p.session.Network, ordinal).Power
 	}
 	return !power.HasQuorum()
 }
 
-// describeStartingPod describes a new pod that may end the halt by itself. It returns "" if there is none.
-func (p *haltProof) describeStartingPod(units *workload.NodeStates) string {
-	for _, ordinal := range units.ExpectedNodes() {
-		pod, limit := units.ByOrdinal[ordinal].Pod, plan.DefaultRestartTime
+// describeStartingPod describes a new pod that might end the halt by itself. It returns "" if there is none.
+func (p *haltProof) describeStartingPod(nodeStates *workload.NodeStates) string {
+	for _, ordinal := range nodeStates.ExpectedNodes() {
+		pod, limit := nodeStates.ByOrdinal[ordinal].Pod, plan.DefaultRestartTime
 		record := network.TransitionOf(p.session.Network, ordinal)
-		// If this run resumes the recovery that has created the pod, the pod is not replaced again, so it gets no extra
-		// time.
-		keepsPod := transition.TraitsOf(record).RestartsAtHalt && p.ResumesEarlierRun && !gate.NeedsPodReplacement(units.ByOrdinal[ordinal], record)
+		// A pod that is still starting gets extra time, because a restart would discard its progress. That is not
+		// needed if this run resumes the recovery that has created the pod, because the pod is then not replaced again.
+		keepsPod := transition.TraitsOf(record).RestartsAtHalt && p.ResumesEarlierRun && !gate.NeedsPodReplacement(nodeStates.ByOrdinal[ordinal], record)
 		replaceable := pod != nil && !keepsPod
 		if replaceable && !workload.IsReady(pod) && gate.RunsWithoutCrash(pod) {
-			limit = max(limit, plan.RestartTime(p.session.Network)) // a restart would discard the progress of its startup
+			limit = max(limit, plan.RestartTime(p.session.Network))
 		}
 		if pod != nil && p.session.Now().Sub(pod.CreationTimestamp.Time) < limit {
-			return "the new pod of " + units.Layout.DisplayName(ordinal) + ", which may end the halt"
+			return "the new pod of " + nodeStates.Layout.DisplayName(ordinal) + ", which may end the halt"
 		}
 	}
 	return ""

@@ -18,19 +18,19 @@ import (
 
 // startMissingPods starts the missing pods of the network's validators, and returns their ordinals.
 func (r *recovery) startMissingPods(ctx context.Context) (roster.Ordinals, error) {
-	units, err := r.session.Workload.List(ctx)
+	nodeStates, err := r.session.Workload.List(ctx)
 	if err != nil {
 		return nil, err
 	}
-	missing := plan.MissingPods(r.session.Network, units, r.session.DesiredValidators)
+	missing := plan.MissingPods(r.session.Network, nodeStates, r.session.DesiredValidators)
 	if len(missing) == 0 {
 		return nil, nil
 	}
-	if err := plan.CheckStartTemplate(r.session.Network, units, missing); err != nil {
+	if err := plan.CheckStartTemplate(r.session.Network, nodeStates, missing); err != nil {
 		return nil, err
 	}
 	r.session.Log.Info("starting " + r.JoinNames(missing))
-	_, err = gate.Scale(ctx, r.session, units, missing.Union(units.ExpectedValidators()))
+	_, err = gate.Scale(ctx, r.session, nodeStates, missing.Union(nodeStates.ExpectedValidators()))
 	return missing, err
 }
 
@@ -58,13 +58,13 @@ func StartMissingValidators(ctx context.Context, session *step.Session, timeouts
 	rec.session.RecordEvent(ctx, network.EventNormal, "Scaled", "the chain is halted; started the missing members "+rec.JoinNames(started))
 	podWatcher := gate.NewVerifier(rec.session, rec.Timeouts)
 	return rec.session.Wait(ctx, "a synced node", rec.StartTimeout(), rec.Timeouts.ReadyPoll,
-		gate.WithPodActions(session, func(ctx context.Context, effects *gate.PodActions) (step.PollResult, error) {
-			units, err := rec.session.Workload.List(ctx)
+		gate.WithPodActions(session, func(ctx context.Context, podActions *gate.PodActions) (step.PollResult, error) {
+			nodeStates, err := rec.session.Workload.List(ctx)
 			if err != nil {
 				return step.PollResult{}, err
 			}
-			effects.StartDelayedPodsOf = units
-			if startErr := podWatcher.CheckPods(ctx, units, started); startErr != nil {
+			podActions.StartDelayedPodsOf = nodeStates
+			if startErr := podWatcher.CheckPods(ctx, nodeStates, started); startErr != nil {
 				return step.Failed(startErr), nil
 			}
 			_, err = rec.TakeCensus(ctx)

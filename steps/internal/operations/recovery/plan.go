@@ -31,7 +31,7 @@ import (
 // maxImageLength is the CRD's limit for the length of an image reference.
 const maxImageLength = 512
 
-// Plan proves that the chain is halted, and plans the restart of all validators. The recovery replaces any unfinished
+// Plan proves that the chain is halted, and plans the restart of all validators. The recovery supersedes any unfinished
 // restarts of earlier runs, because those cannot be verified without new blocks.
 func Plan(ctx context.Context, session *step.Session, opts planning.Options, image string) (step.Result, error) {
 	if session.Common.Resume {
@@ -57,48 +57,50 @@ func Plan(ctx context.Context, session *step.Session, opts planning.Options, ima
 	if err != nil {
 		return step.Result{}, err
 	}
-	units, err := rec.ListNodeStates(ctx)
-	if err == nil && units.IsScaledExternally() {
-		err = plan.CheckQuorumHasPods(session.Network, units, diagnosis.Total)
+	nodeStates, err := rec.ListNodeStates(ctx)
+	if err == nil && nodeStates.IsScaledExternally() {
+		err = plan.CheckQuorumHasPods(session.Network, nodeStates, diagnosis.Total)
 	}
 	if err != nil {
 		return step.Result{}, err
 	}
-	batch, err := planTransitions(ctx, session, units, height, image)
+	batch, err := planTransitions(ctx, session, nodeStates, height, image)
 	if err != nil {
 		return step.Result{}, err
 	}
 	details, ordinals := plan.Recovery{Image: image, RunUID: session.Common.RunUID}, slices.Sorted(maps.Keys(batch))
-	if details.Warnings, err = checkRecovery(ctx, session, units, batch, image); err != nil {
+	if details.Warnings, err = checkRecovery(ctx, session, nodeStates, batch, image); err != nil {
 		return step.Result{}, err
 	}
 	// Pull the images before any pod is deleted, so that the nodes keep serving queries if a pull fails.
-	if err := imagepull.PullForHaltedRestart(ctx, session, units, ordinals, image, opts.Timeouts.ReadyTimeout); err != nil {
+	if err := imagepull.PullForHaltedRestart(ctx, session, nodeStates, ordinals, image, opts.Timeouts.ReadyTimeout); err != nil {
 		return step.Result{}, err
 	}
-	return planning.PrintAndRecord(ctx, session, plan.MakeRecovery(session.Network, units, ordinals, height, details))
+	return planning.PrintAndRecord(ctx, session, plan.MakeRecovery(session.Network, nodeStates, ordinals, height, details))
 }
 
 // checkRecovery returns an error if the new pods could not start. Otherwise it returns the warnings for the plan. batch
 // has the status record of each planned restart, by ordinal.
 func checkRecovery(
-	ctx context.Context, session *step.Session, units *workload.NodeStates, batch map[int]*v1alpha1.Transition, image string,
+	ctx context.Context, session *step.Session, nodeStates *workload.NodeStates, batch map[int]*v1alpha1.Transition, image string,
 ) (warnings []remedy.Advice, err error) {
 	ordinals := roster.Ordinals(slices.Sorted(maps.Keys(batch)))
-	if missing := plan.MissingPods(session.Network, units, session.DesiredValidators); session.HasRunPermissions() && len(missing) > 0 {
-		if err := session.Workload.DryRunScale(ctx, missing.Union(units.ExpectedValidators())); err != nil {
+	if missing := plan.MissingPods(session.Network, nodeStates, session.DesiredValidators); session.HasRunPermissions() && len(missing) > 0 {
+		if err := session.Workload.DryRunScale(ctx, missing.Union(nodeStates.ExpectedValidators())); err != nil {
 			return nil, err
 		}
 	}
-	bases, err := upgrade.BaseRevisions(ctx, session, units, ordinals, image, upgrade.PhaseAtHalt)
+	bases, err := upgrade.BaseRevisions(ctx, session, nodeStates, ordinals, image, upgrade.PhaseAtHalt)
 	if err != nil {
 		return nil, err
 	}
-	hazards, err := hazard.FindInNetwork(ctx, session.Clients, session.Network, units)
+	hazards, err := hazard.FindInNetwork(ctx, session.Clients, session.Network, nodeStates)
 	if err != nil {
 		return nil, err
 	}
-	if finding, blocks := hazards.FirstRestartBlocker(len(bases) == 0); blocks {
+	// bases has an entry for each pending pod template that the recovery does not deploy.
+	deploysLatestTemplates := len(bases) == 0
+	if finding, found := hazards.FirstRestartBlocker(deploysLatestTemplates); found {
 		// A rolling restart is impossible on a halted chain, so the advice names the recover command instead.
 		advice := finding.Advice.MapCommands(func(command remedy.Command) remedy.Advice {
 			if command.HasSameTypeAndName(remedy.Roll()) {
@@ -108,23 +110,24 @@ func checkRecovery(
 		})
 		return nil, fault.New(fault.Refused, "%s", finding.Message).WithAdvice("%s", advice)
 	}
-	restarts := upgrade.RestartsToCheck(session, units, ordinals, image, bases)
-	if err := gate.CheckPlannedRestarts(ctx, session, units, admission.Recovery, restarts, batch); err != nil {
+	restarts := upgrade.RestartsToCheck(session, nodeStates, ordinals, image, bases)
+	if err := gate.CheckPlannedRestarts(ctx, session, nodeStates, admission.Recovery, restarts, batch); err != nil {
 		return nil, err
 	}
-	_, warnings = followersToRestart(ctx, session, units, image)
-	warnings = append(warnings, session.RestartChecker(units).Warnings(ctx, restarts)...)
+	_, warnings = followersToRestart(ctx, session, nodeStates, image)
+	warnings = append(warnings, session.RestartChecker(nodeStates).Warnings(ctx, restarts)...)
 	if session.HasRunPermissions() {
-		err = workload.DryRunCreateBlockedPods(ctx, session.Clients, units)
+		err = workload.DryRunCreateBlockedPods(ctx, session.Clients, nodeStates)
 	}
-	warnings = append(warnings, upgrade.RevertedTemplateWarnings(units, bases, image)...)
+	warnings = append(warnings, upgrade.RevertedTemplateWarnings(nodeStates, bases, image)...)
 	if image != "" {
-		warnings = append(warnings, plan.CosmovisorWarnings(units, ordinals)...)
+		warnings = append(warnings, plan.CosmovisorWarnings(nodeStates, ordinals)...)
 	}
 	return append(warnings, upgrade.HazardWarnings(hazards)...), err
 }
 
-// hasInterruptedRecovery reports whether an interrupted recovery may be why the chain is running.
+// hasInterruptedRecovery reports whether an earlier attempt of this run, or an earlier run, has begun a recovery and
+// not finished it. That recovery might be the reason why the chain is running again.
 func hasInterruptedRecovery(session *step.Session) bool {
 	recordedPlan, _ := plan.FromStatus(session.Network.Status.LastOperation) // an unreadable plan does not belong to this run
 	if recordedPlan.Recovery != nil && recordedPlan.Recovery.RunUID == session.Common.RunUID {
@@ -157,8 +160,9 @@ func explainHalt(ctx context.Context, session *step.Session, height int64) (*cen
 	for _, group := range diagnosis.Groups {
 		fmt.Fprintf(session.Out, "  %s\n", diagnosis.DescribeGroup(group))
 	}
-	declared := plan.NextHaltHeight(session.Network, height)
-	atDeclaredHeight := declared > 0 && (declared == height || height == 0)
+	declaredHaltHeight := plan.NextHaltHeight(session.Network, height) // from spec.upgrades
+	// height is 0 if no node has responded.
+	atDeclaredHeight := declaredHaltHeight > 0 && (declaredHaltHeight == height || height == 0)
 	if diagnosis.Cause == census.CauseMissedUpgrade || diagnosis.Cause == census.CauseHaltHeight && atDeclaredHeight {
 		return nil, fault.New(fault.Refused, "the chain has halted for an upgrade").
 			Because("%s", diagnosis.Message).WithAdvice("run: %s", remedy.UpgradeTo("IMAGE"))

@@ -37,13 +37,13 @@ func Run(ctx context.Context, session *step.Session, timeouts readiness.Patience
 	if recoveryPlan.Recovery == nil {
 		return step.Result{Message: "the plan has no validator to restart"}, rec.SettleUpdateStrategies(ctx)
 	}
-	units, err := rec.ListNodeStates(ctx)
+	nodeStates, err := rec.ListNodeStates(ctx)
 	if err != nil {
 		return step.Result{}, err
 	}
-	batch, err := planTransitions(ctx, session, units, recoveryPlan.Height, recoveryPlan.Recovery.Image)
+	batch, err := planTransitions(ctx, session, nodeStates, recoveryPlan.Height, recoveryPlan.Recovery.Image)
 	if err == nil {
-		err = rec.recordAndRestart(ctx, units, batch)
+		err = rec.recordAndRestart(ctx, nodeStates, batch)
 	}
 	if err == nil {
 		err = rec.SettleUpdateStrategies(ctx)
@@ -69,21 +69,21 @@ func Run(ctx context.Context, session *step.Session, timeouts readiness.Patience
 // Verify returns an error if the chain has resumed, but a node was not started, or lacks the requested pod template
 // or image.
 func Verify(ctx context.Context, session *step.Session, image string) error {
-	units, err := session.Workload.List(ctx)
+	nodeStates, err := session.Workload.List(ctx)
 	if err != nil {
 		return err
 	}
-	followers, _ := followersToRestart(ctx, session, units, image)
-	lacksImage := func(unit workload.NodeState) bool {
-		return unit.Pod != nil && image != "" && workload.NodeContainer(unit.Pod).Image != image
+	followers, _ := followersToRestart(ctx, session, nodeStates, image)
+	lacksImage := func(nodeState workload.NodeState) bool {
+		return nodeState.Pod != nil && image != "" && workload.NodeContainer(nodeState.Pod).Image != image
 	}
-	for _, ordinal := range validatorsToRestart(ctx, session, units).Union(followers) {
-		switch unit := units.ByOrdinal[ordinal]; {
-		case !unit.ExpectsPod:
-			return fault.New(fault.Refused, "the chain has resumed before %s was started", units.Layout.DisplayName(ordinal)).
+	for _, ordinal := range validatorsToRestart(ctx, session, nodeStates).Union(followers) {
+		switch nodeState := nodeStates.ByOrdinal[ordinal]; {
+		case !nodeState.ExpectsPod:
+			return fault.New(fault.Refused, "the chain has resumed before %s was started", nodeStates.Layout.DisplayName(ordinal)).
 				WithAdvice("run: %s", remedy.Scale(len(session.DesiredValidators)))
-		case unit.IsOutdated || lacksImage(unit):
-			return fault.New(fault.Refused, "the chain has resumed, but %s lacks the pod template or the image", units.Layout.DisplayName(ordinal)).
+		case nodeState.IsOutdated || lacksImage(nodeState):
+			return fault.New(fault.Refused, "the chain has resumed, but %s lacks the pod template or the image", nodeStates.Layout.DisplayName(ordinal)).
 				WithAdvice("%s, then run: %s", remedy.FixTemplate.WithText("check the image in the pod template"), remedy.Roll())
 		}
 	}

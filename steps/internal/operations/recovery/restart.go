@@ -34,18 +34,18 @@ import (
 // planTransitions returns, by ordinal, the transitions that restart a chain which is halted at a height. It returns an
 // error if a pod would start with an unintended revision or key.
 func planTransitions(
-	ctx context.Context, session *step.Session, units *workload.NodeStates, height int64, image string,
+	ctx context.Context, session *step.Session, nodeStates *workload.NodeStates, height int64, image string,
 ) (map[int]*v1alpha1.Transition, error) {
-	ordinals := validatorsToRestart(ctx, session, units)
-	if err := plan.CheckRecovery(session.Network, units, ordinals, image); err != nil {
+	ordinals := validatorsToRestart(ctx, session, nodeStates)
+	if err := plan.CheckRecovery(session.Network, nodeStates, ordinals, image); err != nil {
 		return nil, err
 	}
 	batch := map[int]*v1alpha1.Transition{}
-	followers, _ := followersToRestart(ctx, session, units, image)
+	followers, _ := followersToRestart(ctx, session, nodeStates, image)
 	for _, ordinal := range ordinals.Union(followers) {
-		record := gate.NewSupersedingTransition(session.Network, units, ordinal, v1alpha1.TransitionRecover, height)
+		record := gate.NewSupersedingTransition(session.Network, nodeStates, ordinal, v1alpha1.TransitionRecover, height)
 		record.Image = image
-		if err := admission.CheckAndRecordKeyFromStatus(ctx, session, units, ordinal, record); err != nil {
+		if err := admission.CheckAndRecordKeyFromStatus(ctx, session, nodeStates, ordinal, record); err != nil {
 			return nil, err
 		}
 		batch[ordinal] = record
@@ -53,20 +53,20 @@ func planTransitions(
 	return batch, nil
 }
 
-// validatorsToRestart returns the validators that a recovery restarts. It leaves out two kinds whose next pod could not
-// start, and that the chain may not need: validators that are being removed and whose keys were destroyed, and jailed
-// validators whose private key was removed.
-func validatorsToRestart(ctx context.Context, session *step.Session, units *workload.NodeStates) roster.Ordinals {
-	return slices.DeleteFunc(plan.NodesToRecover(session.Network, units, session.DesiredValidators), func(o int) bool {
-		member := network.RosterEntryOf(session.Network, o)
-		leaving := !session.DesiredNodes().Has(o) && chain.Status(member.State).IsStaked()
-		jailed := chain.Status(member.State) == chain.Jailed && !plan.WasInConsensusSet(*member) && !member.RemoteSigner
+// validatorsToRestart returns the validators that a recovery restarts. It leaves out two kinds of validators, because
+// their next pod could not start, and the chain might resume without them. The first kind is being removed, and its
+// keys were destroyed. The second kind is jailed, and its private key was removed.
+func validatorsToRestart(ctx context.Context, session *step.Session, nodeStates *workload.NodeStates) roster.Ordinals {
+	return slices.DeleteFunc(plan.NodesToRecover(session.Network, nodeStates, session.DesiredValidators), func(o int) bool {
+		rosterEntry := network.RosterEntryOf(session.Network, o)
+		leaving := !session.DesiredNodes().Has(o) && chain.Status(rosterEntry.State).IsStaked()
+		jailed := chain.Status(rosterEntry.State) == chain.Jailed && !plan.WasInConsensusSet(*rosterEntry) && !rosterEntry.RemoteSigner
 		if !leaving && !jailed {
 			return false
 		}
-		_, remote, err := admission.ReadSecretKey(ctx, session, o)
+		_, secretHasOnlyPublicKey, err := admission.ReadSecretKey(ctx, session, o)
 		keysDestroyed := leaving && fault.HasCode(err, fault.Config)
-		onlyPublicKey := jailed && err == nil && remote
+		onlyPublicKey := jailed && err == nil && secretHasOnlyPublicKey
 		keyless := keysDestroyed || onlyPublicKey
 		if keyless {
 			session.Log.Warn(session.Layout.Name(o) + " is not restarted, because its Secret has no private key")
@@ -77,13 +77,13 @@ func validatorsToRestart(ctx context.Context, session *step.Session, units *work
 
 // recordAndRestart records the transitions of a chain whose halt has just been proven, replaces their pods
 // together, and waits until the validators sign new blocks. Nothing is rolled back.
-func (r *recovery) recordAndRestart(ctx context.Context, units *workload.NodeStates, batch map[int]*v1alpha1.Transition) error {
+func (r *recovery) recordAndRestart(ctx context.Context, nodeStates *workload.NodeStates, batch map[int]*v1alpha1.Transition) error {
 	ordinals := roster.Ordinals(slices.Sorted(maps.Keys(batch)))
 	if height := batch[ordinals[0]].Height; r.isAnyNodeAbove(ctx, ordinals, height) {
 		return fault.New(fault.Refused, "%w any more: it has passed height %d", errNotHalted, height).
 			WithAdvice("to restart the validators of a running chain, run: %s", remedy.Roll())
 	}
-	r.takeBaselines(ctx, units, batch)
+	r.takeBaselines(ctx, nodeStates, batch)
 	if err := r.BeginTransitions(ctx, batch); err != nil {
 		return err
 	}
@@ -93,23 +93,24 @@ func (r *recovery) recordAndRestart(ctx context.Context, units *workload.NodeSta
 
 // takeBaselines records each node's height and a block hash before the restart, so that a loss of chain data can be
 // detected afterwards. For a validator whose node is down, the baseline only states that it had data.
-func (r *recovery) takeBaselines(ctx context.Context, units *workload.NodeStates, batch map[int]*v1alpha1.Transition) {
+func (r *recovery) takeBaselines(ctx context.Context, nodeStates *workload.NodeStates, batch map[int]*v1alpha1.Transition) {
 	nodes := r.NodeStatuses(ctx, nil, slices.Sorted(maps.Keys(batch)))
 	for _, o := range slices.Sorted(maps.Keys(nodes)) {
 		r.Baselines.RecordReferenceBlock(ctx, census.Endpoint(r.session.Network, o), nodes[o].Height)
 	}
 	for o, t := range batch {
 		status, responds := nodes[o]
-		// Height 1 stands for "had some data". It is not recorded for a pod with the wrapper rollcall-node, which may
-		// be down precisely because it refuses to start on an empty volume.
-		if !responds && r.isInConsensusSet(o) && !nodepod.UsesWrapper(workload.NodeContainer(units.ByOrdinal[o].Pod)) {
+		// Height 1 stands for "had some data". It is not recorded for a pod with the wrapper rollcall-node, because the
+		// wrapper refuses to start on an empty volume. Such a node might therefore be down because it has no data.
+		if !responds && r.isInConsensusSet(o) && !nodepod.UsesWrapper(workload.NodeContainer(nodeStates.ByOrdinal[o].Pod)) {
 			status.Height = 1
 		}
-		r.Baselines.RecordBaseline(o, t, units.ByOrdinal[o].Pod, status.Height)
+		r.Baselines.RecordBaseline(o, t, nodeStates.ByOrdinal[o].Pod, status.Height)
 	}
 }
 
-// stallOnDataLoss stalls a recovery whose nodes differ from their baselines, and returns any other error as it is.
+// stallOnDataLoss marks the batch as stalled if cause reports that a node has lost chain data (see takeBaselines), or
+// if cause is a refusal. It returns any other error as it is.
 func (r *recovery) stallOnDataLoss(batch roster.Ordinals, cause error) error {
 	if advice := r.Baselines.AdviceFor(cause); !advice.IsEmpty() {
 		return step.NeedsUser(batch, fault.New(fault.TimedOut, "the recovery has stopped").Wrap(cause).WithAdvice("%s", advice))
@@ -121,23 +122,23 @@ func (r *recovery) stallOnDataLoss(batch roster.Ordinals, cause error) error {
 }
 
 // Finish continues the recovery of an earlier run.
-func Finish(ctx context.Context, session *step.Session, runner *restart.Runner, batch roster.Ordinals, units *workload.NodeStates) error {
-	if err := (&recovery{runner, session}).resume(ctx, batch, units); err != nil || len(network.NodesInTransition(session.Network)) > 0 {
+func Finish(ctx context.Context, session *step.Session, runner *restart.Runner, batch roster.Ordinals, nodeStates *workload.NodeStates) error {
+	if err := (&recovery{runner, session}).resume(ctx, batch, nodeStates); err != nil || len(network.NodesInTransition(session.Network)) > 0 {
 		return err
 	}
 	return upgrade.AddSecondPeerPath(ctx, session, runner)
 }
 
 // resume proves the halt again before it replaces a pod, because the earlier run's proof is out of date.
-func (r *recovery) resume(ctx context.Context, batch roster.Ordinals, units *workload.NodeStates) error {
+func (r *recovery) resume(ctx context.Context, batch roster.Ordinals, nodeStates *workload.NodeStates) error {
 	needsNewPod := func(o int) bool {
-		return !units.ByOrdinal[o].ExpectsPod || gate.NeedsPodReplacement(units.ByOrdinal[o], r.PendingTransition(o))
+		return !nodeStates.ByOrdinal[o].ExpectsPod || gate.NeedsPodReplacement(nodeStates.ByOrdinal[o], r.PendingTransition(o))
 	}
 	if r.hasWrittenTemplates(batch) && !slices.ContainsFunc(batch, needsNewPod) {
-		// The height is 0 if no node responded during the halt. Use the current height, because the restart is proven
-		// only by blocks above a known height.
-		if snapshot := r.LastCensus; snapshot != nil && r.PendingTransition(batch[0]).Height == 0 {
-			if err := r.EditTransitions(ctx, batch, func(record *v1alpha1.Transition) { record.Height = snapshot.Height }); err != nil {
+		// The transitions' Height is 0 if no node responded during the halt. Use the current height, because the
+		// restart is proven only by blocks above a known height.
+		if observed := r.LastCensus; observed != nil && r.PendingTransition(batch[0]).Height == 0 {
+			if err := r.EditTransitions(ctx, batch, func(record *v1alpha1.Transition) { record.Height = observed.Height }); err != nil {
 				return err
 			}
 		}
@@ -171,7 +172,7 @@ func (r *recovery) restart(ctx context.Context, batch roster.Ordinals, haltProve
 			return err
 		}
 	}
-	units, err := r.PauseRollouts(ctx)
+	nodeStates, err := r.PauseRollouts(ctx)
 	if err != nil {
 		return err
 	}
@@ -184,8 +185,8 @@ func (r *recovery) restart(ctx context.Context, batch roster.Ordinals, haltProve
 	}
 	r.session.Log.Info("restarting " + r.JoinNames(batch))
 	// If a pod was scaled away meanwhile, Kubernetes stops it, and startMissingPods starts it again.
-	nodesToStop := slices.DeleteFunc(slices.Clone(batch), func(o int) bool { return !units.ByOrdinal[o].ExpectsPod })
-	request := gate.StopRequest{Purpose: admission.Recovery, Nodes: nodesToStop, NodeStates: units, QuorumCheckedAt: time.Now()}
+	nodesToStop := slices.DeleteFunc(slices.Clone(batch), func(o int) bool { return !nodeStates.ByOrdinal[o].ExpectsPod })
+	request := gate.StopRequest{Purpose: admission.Recovery, Nodes: nodesToStop, NodeStates: nodeStates, QuorumCheckedAt: time.Now()}
 	if haltProven {
 		height := r.PendingTransition(batch[0]).Height
 		request.IsHaltEnding = func(ctx context.Context) bool { return r.isAnyNodeAbove(ctx, nodesToStop, height) }
@@ -199,13 +200,15 @@ func (r *recovery) restart(ctx context.Context, batch roster.Ordinals, haltProve
 			return r.stallOnDataLoss(batch, refusal)
 		}
 		// The advice must name the recover command rather than say "run the command again", because a run of any other
-		// command may be finishing this recovery.
+		// command might be finishing this recovery.
 		recoverCommand := remedy.RecoverWith(r.PendingTransition(refused[0]).Image)
 		refusal = fault.MapAdvice(refusal, func(advice remedy.Advice) remedy.Advice { return advice.WithRepeatCommand(recoverCommand) })
-		if plan.HaveThirdOfPower(r.session.Network, refused, r.session.DesiredValidators) { // the others have no quorum, so they cannot be proven
+		if plan.HaveThirdOfPower(r.session.Network, refused, r.session.DesiredValidators) {
+			// Without the refused nodes there is no quorum, so no restart can be proven.
 			return step.NeedsUser(batch, refusal)
 		}
-		// Store the stall now, because the run continues with the other nodes, and may return their error instead.
+		// Mark the refused nodes as stalled in the status now, because the run continues with the other nodes, and
+		// might return their error instead.
 		refusal = r.session.StoreStalls(ctx, step.NeedsUser(refused, refusal))
 		batch = batch.Without(refused)
 	}
@@ -220,42 +223,44 @@ func (r *recovery) restart(ctx context.Context, batch roster.Ordinals, haltProve
 // writeTemplates writes the pod templates, prevents the StatefulSets from recreating pods with the previous revision, and
 // records the revision that each pod must get.
 func (r *recovery) writeTemplates(ctx context.Context, batch roster.Ordinals) error {
-	units, err := r.PauseRollouts(ctx)
+	nodeStates, err := r.PauseRollouts(ctx)
 	if err != nil {
 		return err
 	}
 	record := r.PendingTransition(batch[0])
-	// A pod template may have been edited since the plan of an earlier run.
-	if err := plan.CheckRecovery(r.session.Network, units, batch, record.Image); err != nil && r.ResumesEarlierRun {
+	// A pod template might have been edited since the plan of an earlier run.
+	if err := plan.CheckRecovery(r.session.Network, nodeStates, batch, record.Image); err != nil && r.ResumesEarlierRun {
 		return step.NeedsUser(batch, err)
 	}
+	// Bases lists the pending pod templates that must not be deployed, each with the working revision that gets the
+	// image instead.
 	deployment := rollout.ImageDeployment{Image: record.Image, HaltedNodes: batch}
-	if deployment.Bases, err = upgrade.BaseRevisions(ctx, r.session, units, batch, record.Image, upgrade.PhaseAtHalt); err != nil {
+	if deployment.Bases, err = upgrade.BaseRevisions(ctx, r.session, nodeStates, batch, record.Image, upgrade.PhaseAtHalt); err != nil {
 		return err
 	}
 	// Workloads that are scaled to zero get the image too, because a later scale-up needs it.
-	deployment.Nodes = batch.Union(slices.DeleteFunc(slices.Sorted(maps.Keys(units.ByOrdinal)), func(ordinal int) bool {
-		return units.ByOrdinal[ordinal].ExpectsPod || roster.IsFollower(ordinal)
+	deployment.Nodes = batch.Union(slices.DeleteFunc(slices.Sorted(maps.Keys(nodeStates.ByOrdinal)), func(ordinal int) bool {
+		return nodeStates.ByOrdinal[ordinal].ExpectsPod || roster.IsFollower(ordinal)
 	}))
 	// Remove every halt height except that of the next upgrade. Any other halt height belongs to an upgrade that was
 	// cancelled too late for a rolling restart.
-	deployment.HaltHeightsToRemove = slices.DeleteFunc(r.RolloutFacts(units).HaltHeights(), func(height int64) bool {
+	deployment.HaltHeightsToRemove = slices.DeleteFunc(r.RolloutFacts(nodeStates).HaltHeights(), func(height int64) bool {
 		return height == plan.NextHaltHeight(r.session.Network, record.Height)
 	})
-	plans := r.RolloutFacts(units).UpdatesToDeploy(deployment)
+	plans := r.RolloutFacts(nodeStates).UpdatesToDeploy(deployment)
 	if err := r.ApplyWorkloadChanges(ctx, plans); err != nil {
 		return err
 	}
-	gate.ReportReverted(ctx, r.session, units, plans)
-	if units, err = r.ListNodeStates(ctx); err != nil {
+	gate.ReportReverted(ctx, r.session, nodeStates, plans)
+	if nodeStates, err = r.ListNodeStates(ctx); err != nil {
 		return err
 	}
 	return r.UpdateStatus(ctx, func(vnet *v1alpha1.ValidatorNetwork) {
 		for _, ordinal := range batch {
-			record, unit := network.TransitionOf(vnet, ordinal), units.ByOrdinal[ordinal]
-			record.ToRevision = unit.TemplateRevision
-			if unit.IsOutdated { // the pod may have been recreated with the previous revision since the plan
-				record.Pod = string(unit.Pod.UID)
+			record, nodeState := network.TransitionOf(vnet, ordinal), nodeStates.ByOrdinal[ordinal]
+			record.ToRevision = nodeState.TemplateRevision
+			if nodeState.IsOutdated { // the pod might have been recreated with the previous revision since the plan
+				record.Pod = string(nodeState.Pod.UID)
 			}
 			network.SetTransition(vnet, ordinal, record)
 		}
@@ -263,24 +268,24 @@ func (r *recovery) writeTemplates(ctx context.Context, batch roster.Ordinals) er
 }
 
 // skipRunningValidators handles a chain that has resumed during the recovery. It cancels the restart of the validators
-// that the chain may now depend on. It also cancels the restart of validators without a pod, which only a scale-up may
-// start now. It returns the validators that must still restart.
+// that the chain might now depend on. It also cancels the restart of validators without a pod, because on a running
+// chain only a scale-up is allowed to start a pod. It returns the validators that must still restart.
 func (r *recovery) skipRunningValidators(ctx context.Context, batch roster.Ordinals) (toRestart roster.Ordinals, err error) {
-	units, err := r.ListNodeStates(ctx)
+	nodeStates, err := r.ListNodeStates(ctx)
 	if err != nil {
 		return nil, err
 	}
-	snapshot, err := r.TakeCensus(ctx, batch...)
+	observed, err := r.TakeCensus(ctx, batch...)
 	if err != nil {
 		return nil, err
 	}
-	prepared := r.hasWrittenTemplates(batch)
+	templatesWritten := r.hasWrittenTemplates(batch)
 	toRestart = slices.DeleteFunc(slices.Clone(batch), func(ordinal int) bool {
-		unit, record := units.ByOrdinal[ordinal], r.PendingTransition(ordinal)
-		if !prepared || !unit.ExpectsPod {
+		nodeState, record := nodeStates.ByOrdinal[ordinal], r.PendingTransition(ordinal)
+		if !templatesWritten || !nodeState.ExpectsPod {
 			return true
 		}
-		return gate.NeedsPodReplacement(unit, record) && mayVote(snapshot, ordinal, unit, record.Height)
+		return gate.NeedsPodReplacement(nodeState, record) && mayVote(observed, ordinal, nodeState, record.Height)
 	})
 	skipped := batch.Without(toRestart)
 	if len(skipped) == 0 {
@@ -296,14 +301,15 @@ func (r *recovery) skipRunningValidators(ctx context.Context, batch roster.Ordin
 	})
 }
 
-// mayVote reports whether a validator may be voting on a chain that has resumed after a height. A node that has failed
-// at that height can stay ready, so readiness counts as evidence only until the chain has produced two more blocks.
-func mayVote(snapshot *census.Census, ordinal int, unit workload.NodeState, height int64) bool {
-	validator := snapshot.Get(ordinal)
+// mayVote reports whether a validator might be voting on a chain that was halted at the given height, and has resumed.
+// A node that has failed at that height can stay ready, so readiness counts as evidence only until the chain has
+// produced two more blocks.
+func mayVote(observed *census.Census, ordinal int, nodeState workload.NodeState, height int64) bool {
+	validator := observed.Get(ordinal)
 	if validator == nil || validator.Node == nil {
-		return workload.IsReady(unit.Pod)
+		return workload.IsReady(nodeState.Pod)
 	}
-	return validator.Node.Height > height || workload.IsReady(unit.Pod) && snapshot.Height < height+2
+	return validator.Node.Height > height || workload.IsReady(nodeState.Pod) && observed.Height < height+2
 }
 
 // verifyGroup waits for the restarted validators' signatures, and stalls the transitions of those that do not sign.
@@ -318,7 +324,7 @@ func (r *recovery) verifyGroup(ctx context.Context, batch roster.Ordinals) error
 			return err
 		}
 	}
-	// A higher block alone does not show that the chain has resumed: nodes may execute the block at which they
+	// A higher block alone does not show that the chain has resumed: nodes might execute the block at which they
 	// failed, and still lack a quorum for the next.
 	chainResumed := func() bool {
 		if slices.ContainsFunc(proven, r.isInConsensusSet) {
@@ -331,9 +337,10 @@ func (r *recovery) verifyGroup(ctx context.Context, batch roster.Ordinals) error
 	case len(unproven) == 0, !r.Baselines.AdviceFor(cause).IsEmpty():
 		return r.stallOnDataLoss(unproven, cause)
 	case chainResumed():
-		// Turn the remaining transitions into ordinary restarts. The periodic reconciliation continues those only once
-		// the node works.
-		if err := r.EditTransitions(ctx, unproven, func(record *v1alpha1.Transition) { transition.ChangeKind(record, v1alpha1.TransitionRestart) }); err != nil {
+		// Turn the transitions of the nodes that do not sign into ordinary restarts. The periodic reconciliation leaves
+		// such a restart alone until the node works.
+		if err := r.EditTransitions(ctx, unproven,
+			func(record *v1alpha1.Transition) { transition.ChangeKind(record, v1alpha1.TransitionRestart) }); err != nil {
 			return err
 		}
 		return step.NeedsUser(unproven, fault.New(fault.TimedOut, "the chain has resumed, but %s %s",
@@ -351,23 +358,23 @@ func (r *recovery) verifyGroup(ctx context.Context, batch roster.Ordinals) error
 			remedy.FixTemplate.WithText("fix or revert it"), remedy.RunCommandAgain, stallErr.Advice)
 	}
 	// Do not mark pods on a lost Kubernetes node as stalled. They start when that node returns, and the periodic
-	// reconciliation may then have to reconnect them to their peers.
+	// reconciliation might then have to reconnect them to their peers.
 	if errors.Is(cause, restart.ErrKubernetesNodeLost) {
 		return stallErr
 	}
 	return step.NeedsUser(unproven, stallErr)
 }
 
-// isInConsensusSet reports whether a validator is in the consensus set. Only such a validator is proven by signatures,
-// which show that the chain has resumed. A validator whose key has moved to another network is proven without new
-// blocks.
+// isInConsensusSet reports whether a validator is in the consensus set. Only the proven restart of such a validator
+// shows that the chain has resumed, because it needs signatures in new blocks. Other restarts, such as that of a
+// validator whose key has moved to another network, count as proven without new blocks.
 func (r *recovery) isInConsensusSet(ordinal int) bool {
-	member := network.RosterEntryOf(r.session.Network, ordinal)
-	return member != nil && plan.WasInConsensusSet(*member)
+	rosterEntry := network.RosterEntryOf(r.session.Network, ordinal)
+	return rosterEntry != nil && plan.WasInConsensusSet(*rosterEntry)
 }
 
 // newAbortCheck returns a function that ends the wait for signatures if the pods keep failing. A halted chain alone
-// does not end the wait, because the nodes may need a long time to replay their last block.
+// does not end the wait, because the nodes might need a long time to replay their last block.
 func (r *recovery) newAbortCheck(height int64) func(context.Context, restart.PollState) error {
 	var failingSince time.Time
 	alreadyResumed := r.ResumesEarlierRun && height > 0 &&
@@ -389,7 +396,7 @@ func (r *recovery) newAbortCheck(height int64) func(context.Context, restart.Pol
 
 // allFailuresAreTransient reports whether every failing pod of the recovery has exited for a cause that passes by
 // itself. For example, the wrapper rollcall-node does not start a node with a new key while the node's peers are down.
-// The kubelet's back-off may then keep that node down for longer than the peers need to start.
+// The kubelet's back-off might then keep that node down for longer than the peers need to start.
 func (r *recovery) allFailuresAreTransient() bool {
 	return r.LastCensus != nil && !slices.ContainsFunc(network.NodesInTransition(r.session.Network), func(o int) bool {
 		pod := r.LastCensus.NodeStates.ByOrdinal[o].Pod

@@ -46,8 +46,8 @@ func (rs *resyncer) dataURL(
 	if err != nil {
 		return "", err
 	}
-	// Only the rollcall-node wrapper serves the data. An old version of it does not, and is recognized by its lack of
-	// support for reverts.
+	// Only the rollcall-node wrapper serves the data. Old versions of the wrapper cannot. They are recognized by their
+	// startup report (Prepared), in which SupportsRollback is false.
 	if !nodepod.UsesWrapper(workload.NodeContainer(source.Pod)) || (sourceReports.Prepared != nil && !sourceReports.Prepared.SupportsRollback) {
 		return "", fault.New(fault.Refused, "%s runs no rollcall-node that can serve its data", sourceName).
 			WithAdvice("serve the output of %s at a URL, then run: %s",
@@ -57,11 +57,13 @@ func (rs *resyncer) dataURL(
 	return "http://" + net.JoinHostPort(source.Pod.Status.PodIP, strconv.Itoa(nodeapi.Port)) + nodeapi.DataPath, nil
 }
 
-// compareAppHashes marks the chain nodes whose app hash has diverged. If a halted chain is split into two groups, the
-// group with less voting power is marked, although it may be the correct group.
+// compareAppHashes sets Divergence for the chain nodes whose app hash differs from the chain's. If a halted chain is
+// split into two groups, the group with less voting power counts as diverged, although its app hash might be the
+// correct one.
 //
-// A user can overrule that choice: the resync request then keeps the previous data, and copies from a marked node or
-// from an archive. In that case the node that is being resynced is marked as diverged too.
+// A user can overrule that choice, and resync a node of the larger group. The request must keep the previous data
+// (KeepOld), and copy from a diverged node or from an archive. The node that is being resynced then counts as diverged
+// too.
 func (rs *resyncer) compareAppHashes(ctx context.Context, observed *census.Census, ordinal int, request v1alpha1.ResyncRequest) {
 	rs.session.CompareAppHashes(ctx, observed)
 	isMarkedSource := func(validator census.Validator) bool {

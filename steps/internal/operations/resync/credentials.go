@@ -45,9 +45,9 @@ func requirePodVariables(ctx context.Context, clients *kube.Clients, podName, sn
 	return requireVariables(container, snapshotURL, validatorName)
 }
 
-// requireJobVariables returns an error if a download Job could not resolve the URL's placeholders. It can check only
-// the variables from the Secret chain.CredentialSecret, because this process loads that Secret too. Variables from the
-// other Secret, in which kubectl rollcall stores URLs, are not checked.
+// requireJobVariables returns an error if a download Job could not resolve the URL's placeholders. A variable comes
+// from one of two Secrets. Those from chain.CredentialSecret are checked, because this process has them in its own
+// environment too. Those from nodepod.SnapshotSecret, in which kubectl rollcall stores URLs, cannot be checked.
 func requireJobVariables(snapshotURL string) error {
 	for _, name := range chain.CredentialVariables(snapshotURL) {
 		if _, err := chain.FillCredentials("{" + name + "}"); err != nil && nodepod.SecretForEnvVar(name) == chain.CredentialSecret {
@@ -69,8 +69,9 @@ func credentialEnvVars(snapshotURL string) (env []corev1.EnvVar) {
 }
 
 // warnOfCredentialsInURL logs a warning if the URL itself may contain credentials. The warning is for users who start
-// the resync with argo submit or a Job, and so do not see the warning of kubectl rollcall. The URL is visible because
-// the status keeps it until the resync ends, so that a later run can continue an interrupted resync.
+// the resync with argo submit or a Job, and so do not see the warning of kubectl rollcall. Other users can read the
+// URL, because the ValidatorNetwork's status keeps it until the resync ends, so that a later run can continue an
+// interrupted resync.
 func warnOfCredentialsInURL(log *slog.Logger, snapshotURL string) {
 	if chain.MayHoldCredentials(snapshotURL) {
 		log.Warn("every viewer of the namespace can read the snapshot's URL in this run; if the URL has credentials, revoke them after the resync, " +

@@ -90,9 +90,9 @@ func (rs *resyncer) planJob(
 	switch {
 	case err != nil:
 		return request, err
-		// Risk is set if the next pod may get a different volume, and so could vote at a height that the validator has
-		// already signed. That is refused if the chain does not advance past that height meanwhile, and is otherwise only a
-		// warning.
+		// VolumeWarning is set if the next pod might get a different volume. That volume would lack the signing state,
+		// so the pod could vote again at the last height that the validator has signed. Refuse the resync if the chain
+		// stays at that height, because it is halted or pauses. Otherwise only warn.
 	case completed.VolumeWarning != nil && validator.SetEntry != nil && (observed.IsHalted() || rs.session.MayPauseChain()):
 		return request, completed.VolumeWarning
 	case completed.VolumeWarning != nil:
@@ -107,8 +107,9 @@ func (rs *resyncer) planJob(
 	return completed.ResyncRequest, err
 }
 
-// jobRequest returns the Job's request for the current stage. The stage is recorded as the Conclusion: empty to replace
-// the data, Revert to restore the previous data, or Discard to delete the previous data.
+// jobRequest returns the Job's request for the current stage. The status records the stage in the field Conclusion. It
+// is empty for the first Job, which replaces the data. For a follow-up Job it is nodeapi.RestorePreviousData or
+// nodeapi.DeletePreviousData.
 func (r *jobReplacer) jobRequest() nodeapi.ResyncRequest {
 	request := r.buildRequest(r.ordinal)
 	request.FinalAction = nodeapi.PreviousDataAction(r.PendingTransition(r.ordinal).Resync.Conclusion)
@@ -192,7 +193,7 @@ func (r *jobReplacer) installNewData(ctx context.Context) (*nodeapi.ResyncStatus
 		return nil, dataIntactError{err}
 	}
 	report, err := r.awaitJob(ctx, "the new chain data of ")
-	if err == nil && report != nil { // a Job keeps the previous data unless it reports the deletion
+	if err == nil && report != nil { // the previous data still exists unless the Job has reported its deletion
 		report.CanRollBack = !report.DataLost
 	}
 	return report, err
@@ -225,7 +226,7 @@ func (r *jobReplacer) stopPod(ctx context.Context) error {
 	}
 	_, err = r.pollUntilDone(ctx, r.ordinal, r.session.Layout.DisplayName(r.ordinal)+" to stop",
 		func(_ context.Context, current workload.NodeState, _ *census.Census) (progress, error) {
-			if current.ExpectsPod { // the StatefulSet has been scaled up again
+			if current.ExpectsPod { // another client has scaled the StatefulSet up again
 				return r.failOnUnexpectedStart(current, "before its data was replaced"), nil
 			}
 			return progress{PollResult: step.DoneIf(current.Pod == nil, "its pod to be gone")}, nil
@@ -233,8 +234,8 @@ func (r *jobReplacer) stopPod(ctx context.Context) error {
 	return err
 }
 
-// awaitJob waits for the Job of the current stage, and returns its last report. waitPrefix begins the wait's
-// description.
+// awaitJob waits for the Job of the current stage, and returns its last report. In messages, the wait is described as
+// waitPrefix followed by the validator's name.
 func (r *jobReplacer) awaitJob(ctx context.Context, waitPrefix string) (*nodeapi.ResyncStatus, error) {
 	return r.pollUntilDone(ctx, r.ordinal, waitPrefix+r.session.Layout.DisplayName(r.ordinal),
 		func(ctx context.Context, current workload.NodeState, _ *census.Census) (progress, error) {
@@ -270,7 +271,9 @@ func (r *jobReplacer) pollJob(ctx context.Context) (progress, error) {
 		}
 	}
 	result := jobProgress(job, pods, r.jobRequest(), log.Sync)
-	if len(pods) > 0 { // the Job has the chain node's fsGroup, so the kubelet may be changing the volume's ownership
+	// The Job has the chain node's fsGroup, so the kubelet might first change the ownership of all files on the volume.
+	// Count that as progress.
+	if len(pods) > 0 {
 		if phase := workload.VolumeChownProgress(ctx, r.session.ClientsOf(r.ordinal), newestPod(pods)); phase != "" {
 			result.WaitingFor, result.fingerprint = result.WaitingFor+": "+phase, phase
 		}
@@ -290,7 +293,8 @@ func jobProgress(job *batchv1.Job, pods []corev1.Pod, request nodeapi.ResyncRequ
 		return result
 	}
 	switch {
-	case restorejob.HasEarlierAttempt(job) && result.report == nil: // an earlier pod may have left the volume in any state, which only the next pod can report
+	case restorejob.HasEarlierAttempt(job) && result.report == nil:
+		// An earlier pod of the Job has failed. The state of the volume is unknown until the next pod reports it.
 		result.WaitingFor = "the next pod of Job " + job.Name
 		result.canRevert = !request.DeleteFirst
 	case !restorejob.HasEarlierAttempt(job) && !slices.ContainsFunc(pods, hasStarted):
@@ -310,7 +314,7 @@ func jobProgress(job *batchv1.Job, pods []corev1.Pod, request nodeapi.ResyncRequ
 	if result.Failure == nil && restorejob.HasFailed(job, pods) {
 		result.Failure = fault.New(fault.TimedOut, "Job %s has failed: %s", job.Name, result.WaitingFor)
 		if request.FinalAction == "" {
-			result.Failure = needsRevertError{result.Failure} // the Job may have replaced part of the data
+			result.Failure = needsRevertError{result.Failure} // the Job might have replaced part of the data
 		}
 	}
 	return result
@@ -348,8 +352,8 @@ func (r *jobReplacer) removeRequest(ctx context.Context) error {
 }
 
 // revertStagedImage takes the image of a future chain upgrade out of the pod template, so that the node does not start
-// with that image too early (see rollout.Planner.UpdatesBeforeStart). It reads the ValidatorNetwork again, because the user may
-// have declared the upgrade during this run.
+// with that image too early (see rollout.Planner.UpdatesBeforeStart). It reads the ValidatorNetwork again, because the
+// user might have declared the upgrade during this run.
 func (r *jobReplacer) revertStagedImage(ctx context.Context) error {
 	vnet, err := r.session.Store.Get(ctx)
 	if err != nil || len(rollout.FutureUpgrades(vnet)) == 0 {
@@ -378,7 +382,7 @@ func (r *jobReplacer) deleteJobs(ctx context.Context, stages ...nodeapi.Previous
 	for _, request.FinalAction = range stages {
 		name := restorejob.Name(request)
 		err := kube.RetryIdempotentWrite(ctx, func() error {
-			if err := r.session.LockHold.Check(ctx); err != nil { // another run may have taken over these Jobs
+			if err := r.session.LockHold.Check(ctx); err != nil { // another run might have taken over these Jobs
 				return err
 			}
 			err := r.session.ClientsOf(r.ordinal).Kube.BatchV1().Jobs(ns).Delete(ctx, name,

@@ -42,7 +42,7 @@ var errRequestNotSeen = errors.New("the pod has started without the request")
 // errStaleRequest ends the wait for a pod that works on a request which has already been removed from the ConfigMap.
 var errStaleRequest = errors.New("the pod has started with the withdrawn request")
 
-// snapshotSearchTimeout is how long a node on a halted chain may search for an existing state sync snapshot.
+// snapshotSearchTimeout is how long to wait for a node on a halted chain to find an existing state sync snapshot.
 const snapshotSearchTimeout = 15 * time.Second
 
 // maxRequestAttempts bounds how often a pod is replaced because its kubelet served a stale ConfigMap.
@@ -59,23 +59,25 @@ func (rs *resyncer) checkWrapperCanResync(
 		if err != nil {
 			return err
 		}
+		// log.Prepared is the report that rollcall-node logs at its start.
 		predatesResync := log.Prepared != nil && log.Prepared.SnapshotInterval == nil // the oldest versions do not log this field
 		if !nodepod.UsesWrapper(workload.NodeContainer(validator.Pod)) || predatesResync {
 			return wrapperTooOldError(observed.DisplayName(validator.Ordinal), rs.session.Layout.Name(validator.Ordinal))
 		}
-		// An older rollcall-node can neither restore the previous data nor resolve a variable in the URL.
-		olderRelease := log.Prepared != nil && !log.Prepared.SupportsRollback
-		if olderRelease && len(chain.CredentialVariables(request.Snapshot)) > 0 {
+		// A version of rollcall-node that cannot restore the previous data cannot resolve a variable in the URL either.
+		lacksRollback := log.Prepared != nil && !log.Prepared.SupportsRollback
+		if lacksRollback && len(chain.CredentialVariables(request.Snapshot)) > 0 {
 			return fault.New(fault.Refused, "the rollcall-node of %s cannot take a snapshot's URL from a variable", observed.DisplayName(validator.Ordinal)).
 				WithAdvice("%s, then run: %s", remedy.UpdateRollcallNode.WithText("update the rollcall-node image in the pod template"),
 					remedy.Roll(rs.session.Layout.Name(validator.Ordinal)).WithParameter(operation.ParamNoRollback, true))
 		}
 		riskAccepted := request.DeleteFirst || request.KeepOld
-		if olderRelease && plan.DataMayBeIntact(observed, validator) && !observed.IsHalted() && !riskAccepted {
+		if lacksRollback && plan.DataMayBeIntact(observed, validator) && !observed.IsHalted() && !riskAccepted {
 			return fault.New(fault.Refused, "the chain data of %s may work, and its rollcall-node deletes that data before the new data works",
 				observed.DisplayName(validator.Ordinal)).
 				WithAdvice("accept that risk with --delete-first, or %s and run: %s",
-					remedy.UpdateRollcallNode.WithText("update the rollcall-node image in the pod template"), remedy.Roll(rs.session.Layout.Name(validator.Ordinal)))
+					remedy.UpdateRollcallNode.WithText("update the rollcall-node image in the pod template"),
+					remedy.Roll(rs.session.Layout.Name(validator.Ordinal)))
 		}
 	}
 	var noSnapshots *fault.Error
@@ -91,8 +93,8 @@ func (rs *resyncer) checkWrapperCanResync(
 	return dryRunReplacer.writeRequest(ctx, nil, metav1.DryRunAll)
 }
 
-func wrapperTooOldError(title, name string) error {
-	return fault.New(fault.Refused, "the rollcall-node of %s is too old to replace chain data", title).
+func wrapperTooOldError(displayName, name string) error {
+	return fault.New(fault.Refused, "the rollcall-node of %s is too old to replace chain data", displayName).
 		WithAdvice("%s, then run: %s", remedy.UpdateRollcallNode.WithText("update the rollcall-node image in the pod template"),
 			remedy.Roll(name).WithParameter(operation.ParamNoRollback, true))
 }
@@ -151,13 +153,14 @@ func (r *wrapperReplacer) awaitNewPod(
 	ctx context.Context, description string, poll func(context.Context, *corev1.Pod, *census.Census) (progress, error),
 ) (*nodeapi.ResyncStatus, error) {
 	var pod *corev1.Pod
-	report, cause := r.pollUntilDone(ctx, r.ordinal, description, func(ctx context.Context, current workload.NodeState, observed *census.Census) (progress, error) {
-		pod = current.Pod
-		if pod == nil || pod.DeletionTimestamp != nil || string(pod.UID) == r.PendingTransition(r.ordinal).Pod {
-			return progress{PollResult: step.Waiting("its new pod")}, nil
-		}
-		return poll(ctx, pod, observed)
-	})
+	report, cause := r.pollUntilDone(ctx, r.ordinal, description,
+		func(ctx context.Context, current workload.NodeState, observed *census.Census) (progress, error) {
+			pod = current.Pod
+			if pod == nil || pod.DeletionTimestamp != nil || string(pod.UID) == r.PendingTransition(r.ordinal).Pod {
+				return progress{PollResult: step.Waiting("its new pod")}, nil
+			}
+			return poll(ctx, pod, observed)
+		})
 	if errors.Is(cause, errRequestNotSeen) || errors.Is(cause, errStaleRequest) {
 		if err := r.EditTransitions(ctx, roster.Ordinals{r.ordinal}, func(pending *v1alpha1.Transition) { pending.Pod = string(pod.UID) }); err != nil {
 			return nil, err
@@ -181,12 +184,14 @@ func (r *wrapperReplacer) pollNewData(ctx context.Context, pod *corev1.Pod) (pro
 	case !workload.IsReady(pod), log.Prepared == nil && log.Sync == nil && !r.hasLog(ctx, pod):
 		// Keep waiting: the pod is still starting, or its log cannot be read.
 	case result.report != nil && result.report.Phase == nodeapi.StateSyncing:
-		result.Done = true // the pod is ready on the new data; a return to the previous data would have ended the container
+		// The ready pod must be running on the new data: to return to the previous data, the container would have had
+		// to restart.
+		result.Done = true
 	case log.Prepared != nil && log.Prepared.SupportsRollback:
 	// Keep waiting: this version of rollcall-node logs its result repeatedly, so a later poll finds it.
 	default:
-		// The result is in the middle of the log, of which only the head and the tail are read. Restart the pod, so
-		// that the next container logs the result again.
+		// The result must be in the middle of the log, but readReports reads only the head and the tail. Restart the
+		// pod, so that the next container logs the result again.
 		result.Failure = errRequestNotSeen
 	}
 	return result, err
@@ -207,9 +212,11 @@ func (r *wrapperReplacer) catchUp(ctx context.Context) error {
 			return err
 		}
 		if reported.report != nil && reported.report.Phase == nodeapi.Replaced {
-			return r.recordReplaced(ctx, r.ordinal, false)
+			const revertible = false
+			return r.recordReplaced(ctx, r.ordinal, revertible)
 		}
-		// A ready node runs on either the new or the previous data, and only its report shows which.
+		// Keep waiting for the report Replaced. A ready node runs on either the new or the previous data, and only its
+		// report shows which.
 		result.Done, result.canRevert = false, !workload.IsReady(pod)
 		return err
 	})

@@ -19,7 +19,7 @@ import (
 )
 
 // Plan checks and plans the replacement of one validator's chain data. confirmed is the user's consent to the deletion
-// of the previous data. A dry run, in which s.Held is nil because it holds no lock, needs no consent.
+// of the previous data. A dry run, in which s.LockHold is nil because it holds no lock, needs no consent.
 func Plan(ctx context.Context, s *step.Session, opts planning.Options, source Source, confirmed bool) (step.Result, error) {
 	if s.Common.Resume {
 		return planning.FinishPendingOnly(ctx, s, opts)
@@ -44,7 +44,8 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, source So
 	}
 	ordinal, _ := s.Layout.Ordinal(s.Common.Names[0]) // the name was validated when the session was set up
 	validator := observed.Get(ordinal)
-	missingFromRoster := network.RosterEntryOf(s.Network, ordinal) == nil && s.LockHold != nil && !roster.IsFollower(ordinal) // non-validator nodes are never in status.roster
+	// Followers (non-validator nodes) are never in status.roster.
+	missingFromRoster := network.RosterEntryOf(s.Network, ordinal) == nil && s.LockHold != nil && !roster.IsFollower(ordinal)
 	if validator == nil || missingFromRoster {
 		return step.Result{}, fault.New(fault.Config, "%s is not a validator of this network yet", s.Common.Names[0]).
 			WithAdvice("list the validators with: %s", remedy.Status())
@@ -63,14 +64,16 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, source So
 	if observed.IsSigning(*validator) {
 		resyncPlan.MissableBlocks = max(0, blocksLeft)
 	}
-	// Data that cannot work anyway need not be kept until the new data works.
+	// The previous data is normally kept as a fallback until the new data works. If it is known to be damaged, it is
+	// useless as a fallback, so it can be deleted first.
 	resyncPlan.DeleteFirst = resyncPlan.DeleteFirst || !plan.DataMayBeIntact(observed, *validator)
 	// Refuse a resync shortly before a chain upgrade.
 	_, err = upgrade.RequireNoImminentUpgrade(ctx, s, observed)
 	if err == nil {
 		// If the chain needs this validator for its quorum, the resync is allowed only if the user accepts a pause of
 		// the chain.
-		resyncPlan.PausesChain, err = plan.CheckResyncPause(observed, *validator, plan.CheckResync(s.Network, observed, validator, blocksLeft), s.MayPauseChain())
+		refusal := plan.CheckResync(s.Network, observed, validator, blocksLeft)
+		resyncPlan.PausesChain, err = plan.CheckResyncPause(observed, *validator, refusal, s.MayPauseChain())
 	}
 	if err == nil {
 		err = rs.checkRestart(ctx, observed, *validator, request)

@@ -22,15 +22,16 @@ import (
 // This file covers the second half of a resync, the replacement of a validator's chain data, for a pod without the
 // wrapper rollcall-node. A first Job has installed the new data and kept the previous data on the volume. The chain
 // node now starts on the new data. If that works, a follow-up Job deletes the previous data; otherwise a follow-up Job
-// restores it. The status records that choice as the Conclusion. The pod stops again for the follow-up Job, because a
-// volume may allow only one pod.
+// restores it. The status records that choice in the resync's field Conclusion. The pod stops again for the follow-up
+// Job, because some volumes can be mounted by only one pod at a time.
 
 // confirmBlocks is the number of blocks that a node must store before its new data counts as working. The header of the
 // second block confirms the app hash that the node has computed for the first.
 const confirmBlocks = 2
 
-// errNoPeers ends the wait for a node that has no peers, so that the node is restarted and dials them again. Its data
-// is not the cause. See restart.Runner.Reconnect.
+// errNoPeers ends the wait for a node that has no peers, so that the node is restarted and dials them again. The lack
+// of peers says nothing about the new data, so it does not cause a return to the previous data. See
+// restart.Runner.Reconnect.
 var errNoPeers = errors.New("the node has no peers")
 
 // catchUp starts the node on the new data. Once that data works, it deletes the previous data, unless the user has
@@ -55,7 +56,8 @@ func (r *jobReplacer) catchUp(ctx context.Context) error {
 	} else if err != nil {
 		r.warnOfKeptData(ctx, err)
 	}
-	err := r.EditTransitions(ctx, roster.Ordinals{r.ordinal}, func(pending *v1alpha1.Transition) { pending.Resync.Revertible, pending.Resync.Conclusion = false, "" })
+	err := r.EditTransitions(ctx, roster.Ordinals{r.ordinal},
+		func(pending *v1alpha1.Transition) { pending.Resync.Revertible, pending.Resync.Conclusion = false, "" })
 	if err == nil {
 		err = r.forgetRunningPod(ctx)
 	}
@@ -109,7 +111,8 @@ func (r *jobReplacer) startAndSync(ctx context.Context) (newDataWorks bool, err 
 			return newDataWorks, err
 		}
 		r.session.Log.Warn("restarting " + r.session.Layout.Name(r.ordinal) + ", which has no peers")
-		// An empty conclusion only marks the current pod for replacement.
+		// With an empty conclusion, recordConclusion decides nothing about the data. It only marks the current pod for
+		// replacement.
 		if err := r.recordConclusion(ctx, r.ordinal, ""); err != nil {
 			return false, err
 		}
@@ -144,8 +147,9 @@ func (r *jobReplacer) checkSafeToDiscard(ctx context.Context, newDataWorks bool)
 	if err != nil || observed.BlockInterval <= 0 {
 		return errors.Join(errors.New("the chain's pace is unknown"), err)
 	}
-	const restartsNeeded = 3 // the time of one restart each for the pod, for the Job, and as a margin
-	// Query the chain, because no jail deadline was recorded if the validator was not signing before the resync.
+	const restartsNeeded = 3 // one restart's time for the pod, one for the Job, and one as a margin
+	// Ask the chain how many blocks the validator can still miss. The JailHeight in the status is not enough, because
+	// it is unset if the validator was not signing before the resync.
 	blocksLeft, err := gate.JailBudget(ctx, r.session, observed, observed.Get(r.ordinal))
 	if err != nil || (blocksLeft >= 0 && blocksLeft < restartsNeeded*r.RestartBlocks(observed)) {
 		return errors.New("another restart could get the validator jailed")
@@ -172,8 +176,8 @@ func (r *jobReplacer) restorePreviousData(ctx context.Context) (*nodeapi.ResyncS
 	return nil, fault.New(fault.TimedOut, "the log of Job %s has no result", r.jobName())
 }
 
-// runFollowUpJob stops the pod and the first Job, and runs the Job that restores or deletes the previous data.
-// waitPrefix begins the wait's description.
+// runFollowUpJob stops the pod and the first Job, and runs the Job that restores or deletes the previous data. In
+// messages, the wait is described as waitPrefix followed by the validator's name.
 func (r *jobReplacer) runFollowUpJob(ctx context.Context, waitPrefix string) (*nodeapi.ResyncStatus, error) {
 	err := r.deleteJobs(ctx, "")
 	if err == nil {

@@ -33,14 +33,14 @@ import (
 // to a Job if the pod has no wrapper. Both log reports on the state of the volume.
 type dataReplacer interface {
 	// installNewData puts the new data in place, or continues an earlier run's attempt. It returns the last report, or
-	// nil if that is unreadable.
+	// nil if no report could be read.
 	installNewData(context.Context) (*nodeapi.ResyncStatus, error)
 	// catchUp returns when the node has synced with the new data, and the previous data is deleted or kept.
 	catchUp(context.Context) error
 	// restorePreviousData restores the previous data. It returns the last report, or nil if the request has not changed
 	// the volume.
 	restorePreviousData(context.Context) (*nodeapi.ResyncStatus, error)
-	// removeRequest removes the request, and leaves the validator with a pod.
+	// removeRequest withdraws the request. If the validator's pod was stopped for a Job, it also starts the pod again.
 	removeRequest(context.Context) error
 }
 
@@ -54,8 +54,8 @@ type needsRevertError struct{ error }
 
 func (e needsRevertError) Unwrap() error { return e.error }
 
-// isFinal reports whether cause, which may be nil, is the final result of a resync. If it is not, the resync was only
-// interrupted, and the next run continues it.
+// isFinal reports whether a resync has ended, either with success (cause is nil) or with a failure that a retry would
+// not fix. Otherwise the resync was only interrupted, and the next run continues it.
 func isFinal(ctx context.Context, cause error) bool {
 	final := fault.HasCode(cause, fault.TimedOut) || fault.HasCode(cause, fault.Refused) || fault.HasCode(cause, fault.Config)
 	interrupted := ctx.Err() != nil || errors.Is(cause, restart.ErrInconclusive)
@@ -67,33 +67,36 @@ func isFinal(ctx context.Context, cause error) bool {
 func (rs *resyncer) replaceData(ctx context.Context, ordinal int) error {
 	// Require only this validator's Kubernetes cluster to be reachable until the function returns.
 	defer rs.session.RequireOnlyClustersOf(roster.Ordinals{ordinal})()
-	strategy := rs.replacerOf(ordinal)
-	cause := rs.tryNewData(ctx, strategy, ordinal)
+	replacer := rs.replacerOf(ordinal)
+	cause := rs.tryNewData(ctx, replacer, ordinal)
 	var revertErr needsRevertError
 	if ctx.Err() == nil && errors.As(cause, &revertErr) {
-		cause = rs.revertData(ctx, strategy, ordinal, revertErr.error)
+		cause = rs.revertData(ctx, replacer, ordinal, revertErr.error)
 	}
 	if !isFinal(ctx, cause) {
 		return cause
 	}
-	// Remove the request. Otherwise it would apply to a later, empty volume, with an outdated minimum signing height.
-	if err := strategy.removeRequest(ctx); err != nil {
+	// Remove the request. If it stayed, and the pod later got an empty volume, the request would be carried out again,
+	// with a minimum signing height that is outdated by then.
+	if err := replacer.removeRequest(ctx); err != nil {
 		return errors.Join(err, cause)
 	}
-	title := rs.session.Layout.DisplayName(ordinal)
+	displayName := rs.session.Layout.DisplayName(ordinal)
 	switch {
 	case cause == nil:
-		rs.session.RecordEvent(ctx, network.EventNormal, "Resynced", title+" has synced with new chain data")
+		rs.session.RecordEvent(ctx, network.EventNormal, "Resynced", displayName+" has synced with new chain data")
 		const hasNewData = true
 		return rs.verifySigning(ctx, ordinal, hasNewData)
 	case !errors.As(cause, new(dataIntactError)): // neither the new nor the previous data works, so the user must step in
-		return step.NeedsUser(roster.Ordinals{ordinal}, fault.New(fault.CodeOf(cause), "the resync of %s failed", title).Wrap(cause).
+		return step.NeedsUser(roster.Ordinals{ordinal}, fault.New(fault.CodeOf(cause), "the resync of %s failed", displayName).Wrap(cause).
 			WithAdvice("%s, then run: %s", remedy.FixNode.WithText("fix the cause"), remedy.Resync(rs.session.Layout.Name(ordinal))))
 	}
 	// The resync has failed, but the node has its previous data.
-	rs.session.RecordEvent(ctx, network.EventWarning, "ResyncRefused", title+" keeps its chain data: "+step.ErrorLine(cause))
+	rs.session.RecordEvent(ctx, network.EventWarning, "ResyncRefused", displayName+" keeps its chain data: "+step.ErrorLine(cause))
 	var err error
-	if pending := rs.PendingTransition(ordinal); pending.JailHeight > 0 || pending.Pause { // the validator may sign with the previous data
+	// A resync has a jail deadline or pauses the chain only if the previous data was thought to work. In that case,
+	// wait until the validator signs with that data again.
+	if pending := rs.PendingTransition(ordinal); pending.JailHeight > 0 || pending.Pause {
 		err = rs.awaitPlannedRevision(ctx, ordinal)
 		if err == nil {
 			const hasNewData = false
@@ -103,7 +106,7 @@ func (rs *resyncer) replaceData(ctx context.Context, ordinal int) error {
 		err = rs.DropTransition(ctx, ordinal)
 	}
 	rolledBack := fault.New(fault.CodeOf(cause), "the resync of %s %w, and the node has its previous chain data",
-		title, restart.ErrRolledBack).
+		displayName, restart.ErrRolledBack).
 		Because("%w", cause)
 	if faultErr := new(fault.Error); !errors.As(cause, &faultErr) || faultErr.Advice.IsEmpty() {
 		rolledBack = rolledBack.WithAdvice("%s, or use another source: %s",
@@ -113,14 +116,14 @@ func (rs *resyncer) replaceData(ctx context.Context, ordinal int) error {
 }
 
 // tryNewData installs the new data, unless an earlier run has, and returns nil when the node has synced with it.
-func (rs *resyncer) tryNewData(ctx context.Context, strategy dataReplacer, ordinal int) error {
+func (rs *resyncer) tryNewData(ctx context.Context, replacer dataReplacer, ordinal int) error {
 	request := rs.PendingTransition(ordinal).Resync
 	if request.Conclusion == string(nodeapi.RestorePreviousData) {
 		return needsRevertError{fault.New(fault.TimedOut, "an earlier run found that the new data failed or was too slow").
 			WithAdvice("see the cause with: %s", remedy.History())}
 	}
 	if !request.Replaced {
-		report, err := strategy.installNewData(ctx)
+		report, err := replacer.installNewData(ctx)
 		if err == nil {
 			revertible := report == nil || report.CanRollBack
 			err = rs.recordReplaced(ctx, ordinal, revertible)
@@ -129,7 +132,7 @@ func (rs *resyncer) tryNewData(ctx context.Context, strategy dataReplacer, ordin
 			return err
 		}
 	}
-	return strategy.catchUp(ctx)
+	return replacer.catchUp(ctx)
 }
 
 // recordReplaced records in the status that the new data is in place, and whether the previous data can still be
@@ -142,16 +145,16 @@ func (rs *resyncer) recordReplaced(ctx context.Context, ordinal int, revertible 
 	})
 }
 
-// revertData restores the previous data, and returns the resync's result. The volume may have changed since the last
+// revertData restores the previous data, and returns the resync's result. The volume might have changed since the last
 // poll, so the result depends only on the report that the restore returns.
-func (rs *resyncer) revertData(ctx context.Context, strategy dataReplacer, ordinal int, cause error) error {
+func (rs *resyncer) revertData(ctx context.Context, replacer dataReplacer, ordinal int, cause error) error {
 	if rs.PendingTransition(ordinal).Resync.Conclusion != string(nodeapi.RestorePreviousData) {
 		rs.session.Log.Warn("returning to the previous chain data of "+rs.session.Layout.Name(ordinal), "error", cause, step.AlsoReturnedAttr)
 		if err := rs.recordConclusion(ctx, ordinal, nodeapi.RestorePreviousData); err != nil {
 			return err
 		}
 	}
-	switch report, err := strategy.restorePreviousData(ctx); {
+	switch report, err := replacer.restorePreviousData(ctx); {
 	case err != nil:
 		return fault.New(fault.CodeOf(err), "the return to the previous chain data is not confirmed: %w; it was needed because: %w", err, cause)
 	case report == nil || (report.Phase == nodeapi.ResyncFailed && !report.DataLost):
@@ -164,7 +167,7 @@ func (rs *resyncer) revertData(ctx context.Context, strategy dataReplacer, ordin
 	if err := rs.recordReplaced(ctx, ordinal, revertible); err != nil {
 		return err
 	}
-	return strategy.catchUp(ctx)
+	return replacer.catchUp(ctx)
 }
 
 // recordConclusion records whether the previous data is to be restored or deleted, and marks the current pod for
@@ -226,8 +229,8 @@ func (rs *resyncer) verifySigning(ctx context.Context, ordinal int, hasNewData b
 	if err != nil {
 		return err
 	}
-	// If the chain stays halted, do not wait for signatures. The wait would keep the lock that the repair of the next
-	// validator needs.
+	// If the chain stays halted, do not wait for signatures. More validators must be repaired first, and those runs
+	// need the network's lock, which this run would hold while it waits.
 	if observed, err := rs.TakeCensus(ctx, ordinal); err == nil && hasNewData && rs.staysHalted(ctx, observed) {
 		return fault.New(fault.TimedOut, "the chain data of %s is replaced, but %w: the chain needs more validators to resume",
 			observed.DisplayName(ordinal), restart.ErrInconclusive).

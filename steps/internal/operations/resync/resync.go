@@ -23,7 +23,7 @@ type resyncer struct {
 	*restart.Runner
 	session *step.Session
 	// quorumCheckedAt is the time at which beginWhenSafe found that the chain keeps its quorum without the validator.
-	// It is zero once the pod was stopped.
+	// stopRequest resets it to zero, so that only one stop relies on that check.
 	quorumCheckedAt time.Time
 }
 

@@ -26,7 +26,7 @@ type Source struct {
 // The maximum lengths of the snapshot URL and the home directory, as the CRD defines them.
 const maxURLLength, maxHomeLength = 2048, 512
 
-// Request validates the source, and converts it to a resync request. Its errors never quote the URL, which may hold
+// Request validates the source, and converts it to a resync request. Its errors never quote the URL, which might hold
 // credentials.
 func (s Source) Request() (request v1alpha1.ResyncRequest, err error) {
 	request = v1alpha1.ResyncRequest{
@@ -75,7 +75,8 @@ func Describe(request v1alpha1.ResyncRequest) string {
 		return fault.Truncate(request.From, maxLength)
 	}
 	if chain.IsCredentialReference(request.Snapshot) { // the URL is a placeholder such as {NAME} for an environment variable
-		if strings.HasPrefix(request.Snapshot, "{"+nodepod.SnapshotPrefix) { // kubectl rollcall has generated this variable, so its name means nothing to the user
+		if strings.HasPrefix(request.Snapshot, "{"+nodepod.SnapshotPrefix) {
+			// kubectl rollcall has generated this variable, so its name means nothing to the user.
 			return "the specified snapshot URL"
 		}
 		return "the URL in " + strings.Trim(request.Snapshot, "{}")
@@ -84,5 +85,5 @@ func Describe(request v1alpha1.ResyncRequest) string {
 	if err != nil || request.Snapshot == "" {
 		return "its peers by state sync"
 	}
-	return fault.Truncate(parsed.Scheme+"://"+parsed.Host, maxLength) // omit the path, which may hold a token too
+	return fault.Truncate(parsed.Scheme+"://"+parsed.Host, maxLength) // omit the path, which might hold a token too
 }

@@ -44,8 +44,9 @@ func (rs *resyncer) isAlreadyInProgress(ordinal int, current workload.NodeState,
 	return sameSource && pending.Resync.SHA256 == request.SHA256 && pending.Resync.KeepOld == request.KeepOld
 }
 
-// hasBegun reports whether a resync has stopped its validator. Comparing the pod with the pod that the Transition marks
-// for replacement is not enough: before the previous data is restored or deleted, the running pod is marked again.
+// hasBegun reports whether a resync has stopped its validator. The Transition names the pod to stop, so the resync has
+// begun if that pod is gone. But a later stage names the new pod, to stop it again for the restore or deletion of the
+// previous data. Replaced and Conclusion identify those later stages.
 func hasBegun(current workload.NodeState, pending *v1alpha1.Transition) bool {
 	stopped := !gate.OldPodStillExists(current, pending) || !current.ExpectsPod
 	return stopped || pending.Resync.Replaced || pending.Resync.Conclusion != ""
@@ -114,26 +115,31 @@ func (rs *resyncer) checkNoConflictingWork(observed *census.Census, ordinal int)
 	case pending.Side == plan.SideIn && gate.OldPodStillExists(current, pending):
 		// The validator's key is arriving from another network, and the pod does not have it yet. Only the handover
 		// operation may start a pod with that key for the first time.
-		return fault.New(fault.Refused, "the handover of %s is unfinished: %s", observed.DisplayName(ordinal), network.AdviceFromMessage(rs.session.Network, pending.Stalled))
+		return fault.New(fault.Refused, "the handover of %s is unfinished: %s", observed.DisplayName(ordinal),
+			network.AdviceFromMessage(rs.session.Network, pending.Stalled))
 	}
 	return nil
 }
 
 // planRevision chooses the StatefulSet revision of the next pod. The pod keeps its revision, except in two cases, in
 // which it gets the current template. The first case is a binary that predates a chain upgrade, and so cannot run on
-// the new data. The second is a pod that crashes, and whose StatefulSet can only create pods from the current template.
+// the new data. The second is a pod that crashes, and whose StatefulSet can no longer create a pod of the same
+// revision.
 func (rs *resyncer) planRevision(ctx context.Context, observed *census.Census, validator census.Validator) (*v1alpha1.Transition, error) {
 	current := observed.NodeStates.ByOrdinal[validator.Ordinal]
 	if rollout.UpgradeThatOutdatesPod(rs.session.Network, current) == nil {
-		// The user could not deploy the template with a rolling restart first: the pod would fail on the damaged data,
-		// and be rolled back.
+		// For a crashing pod, it would not help to ask the user to deploy the template with a rolling restart first:
+		// the new pod would fail on the damaged data, and be rolled back.
 		canOnlyCreateCurrent := current.NextPodRevision == current.TemplateRevision && !current.CanCreateRevision(current.PodRevision)
 		useCurrentTemplate := canOnlyCreateCurrent && current.Pod != nil && workload.IsCrashLooping(current.Pod)
-		return gate.PlanRestart(ctx, rs.session, observed, validator, gate.RestartOptions{UseCurrentTemplate: useCurrentTemplate, NoRollback: useCurrentTemplate, Purpose: admission.Resync})
+		return gate.PlanRestart(ctx, rs.session, observed, validator,
+			gate.RestartOptions{UseCurrentTemplate: useCurrentTemplate, NoRollback: useCurrentTemplate, Purpose: admission.Resync})
 	}
-	// The pod has missed an upgrade. It cannot be rolled back afterwards, so the template must have been tested before.
-	untestedErr := plan.CheckTemplateNotFailed(rs.RolloutFacts(observed.NodeStates), roster.Ordinals{validator.Ordinal}, "a resync past an upgrade could not roll it back")
-	if err := cmp.Or(plan.CheckTemplateAtHeight(rs.session.Network, observed.NodeStates, validator.Ordinal, chain.Upgrade{}), untestedErr); err != nil {
+	// The pod has missed an upgrade. It gets the current template and cannot be rolled back afterwards, so refuse a
+	// template with which a validator has already failed.
+	failedTemplateErr := plan.CheckTemplateNotFailed(rs.RolloutFacts(observed.NodeStates), roster.Ordinals{validator.Ordinal},
+		"a resync past an upgrade could not roll it back")
+	if err := cmp.Or(plan.CheckTemplateAtHeight(rs.session.Network, observed.NodeStates, validator.Ordinal, chain.Upgrade{}), failedTemplateErr); err != nil {
 		return nil, err
 	}
 	planned := gate.NewTransition(v1alpha1.TransitionResync, observed.Height, current)
@@ -141,7 +147,8 @@ func (rs *resyncer) planRevision(ctx context.Context, observed *census.Census, v
 	return planned, admission.CheckAll(ctx, admission.Subject{
 		Session: rs.session, Ordinal: validator.Ordinal, Purpose: admission.Resync, Action: admission.Replace, Units: observed.NodeStates,
 		Revision: planned.ToRevision, PlannedTransition: planned,
-		Plan: &admission.Plan{Census: observed, Restart: gate.RestartCheckInput(validator.Ordinal, planned, restartcheck.SchedulingCheck), RevisionChecked: true},
+		Plan: &admission.Plan{Census: observed, Restart: gate.RestartCheckInput(validator.Ordinal, planned, restartcheck.SchedulingCheck),
+			RevisionChecked: true},
 	})
 }
 
@@ -153,18 +160,20 @@ func otherSyncedPods(observed *census.Census, ordinal int) (pods []*corev1.Pod) 
 	return pods
 }
 
-// safeStopTimeout bounds the wait for a safe moment to stop the node. A key counts as not signing after plan.UnsignedBlocksBeforeHandover
-// blocks without a vote. The timeout is twice that, because the key may stop voting just as the wait begins.
+// safeStopTimeout bounds the wait for a safe moment to stop the node. A key counts as not signing after
+// plan.UnsignedBlocksBeforeHandover blocks without a vote. The timeout is twice that, because the key might stop voting
+// just as the wait begins.
 var safeStopTimeout = step.WaitLimit{Blocks: 2 * plan.UnsignedBlocksBeforeHandover, MinDuration: time.Minute}
 
 // beginWhenSafe waits until a validator may be stopped, and records its resync in the status. If the key has stopped
-// voting, the resync gets a minimum signing height, because the volume may have lost its priv_validator_state.json.
+// voting, the resync gets a minimum signing height, which keeps the node from signing earlier heights again. The volume
+// might have lost its priv_validator_state.json, which normally ensures that.
 func (rs *resyncer) beginWhenSafe(ctx context.Context, ordinal int, request v1alpha1.ResyncRequest) error {
 	request.ID = fmt.Sprintf("%s-%d", rs.session.Now().UTC().Format("20060102-150405"), rs.session.LockHold.Token())
 	var planned *v1alpha1.Transition
 	var initialHeight int64
 	err := rs.session.WaitOnBlocks(ctx, "a safe moment to stop "+rs.session.Layout.DisplayName(ordinal), safeStopTimeout, rs.Timeouts.ReadyPoll,
-		func(ctx context.Context, liveness *step.BlockMonitor) (step.PollResult, error) {
+		func(ctx context.Context, blockMonitor *step.BlockMonitor) (step.PollResult, error) {
 			observed, err := rs.TakeCensusWithPeers(ctx, ordinal)
 			if err != nil {
 				return step.PollResult{}, err
@@ -173,7 +182,7 @@ func (rs *resyncer) beginWhenSafe(ctx context.Context, ordinal int, request v1al
 				initialHeight = observed.Height
 			}
 			// Decide only on current information: wait for a new block, unless the chain produces none.
-			awaitsBlock := observed.Height == initialHeight && !observed.IsHalted() && !liveness.IsIdle()
+			awaitsBlock := observed.Height == initialHeight && !observed.IsHalted() && !blockMonitor.IsIdle()
 			if observed.NodeStates.HasUnobservedChange() || awaitsBlock {
 				return step.Waitingf("a block after height %d", observed.Height), nil
 			}
@@ -185,8 +194,11 @@ func (rs *resyncer) beginWhenSafe(ctx context.Context, ordinal int, request v1al
 			if err != nil {
 				return step.PollResult{}, err
 			}
-			stoppedVoting := !observed.IsHalted() && (roster.IsFollower(ordinal) || admission.HasNoRecentVotes(ctx, rs.session, observed, validator.Identity.Address, plan.UnsignedBlocksBeforeHandover))
-			pausesChain, stopErr := plan.CheckResyncPause(observed, *validator, rs.checkSafeToStop(observed, validator, blocksLeft, stoppedVoting), rs.session.MayPauseChain())
+			stoppedVoting := !observed.IsHalted() &&
+				(roster.IsFollower(ordinal) ||
+					admission.HasNoRecentVotes(ctx, rs.session, observed, validator.Identity.Address, plan.UnsignedBlocksBeforeHandover))
+			refusal := rs.checkSafeToStop(observed, validator, blocksLeft, stoppedVoting)
+			pausesChain, stopErr := plan.CheckResyncPause(observed, *validator, refusal, rs.session.MayPauseChain())
 			if stopErr != nil {
 				return step.DoneIfNil(stopErr), nil
 			}
@@ -208,9 +220,10 @@ func (rs *resyncer) beginWhenSafe(ctx context.Context, ordinal int, request v1al
 	return rs.recordStart(ctx, ordinal, planned)
 }
 
-// setSafeguards sets the safeguards of a resync. If the previous data may still work, the resync gets a deadline by
-// which it must return to that data, before the validator would be jailed. Only unusable data is deleted in advance
-// without the user's consent. blocksLeft is the number of blocks until a jailing, or -1 for no limit.
+// setSafeguards sets JailHeight, MinSigningHeight and DeleteFirst of a planned resync. If the previous data might still
+// work, the resync gets a JailHeight: if the new data is not ready, the node returns to the previous data in time to
+// avoid the jailing. If the previous data is unusable, it is deleted before the new data works, even if the user has
+// not asked for that. blocksLeft is the number of blocks until a jailing, or -1 for no limit.
 func setSafeguards(planned *v1alpha1.Transition, observed *census.Census, validator census.Validator, blocksLeft int64, stoppedVoting bool) {
 	dataMayWork := plan.DataMayBeIntact(observed, validator)
 	dataUnusable := (observed.IsHalted() || stoppedVoting) && !dataMayWork
@@ -224,7 +237,7 @@ func setSafeguards(planned *v1alpha1.Transition, observed *census.Census, valida
 }
 
 // hasStaleHaltHeight reports whether a resync would deploy a pod template whose halt height is below the height of the
-// new data. An upgrade leaves that setting in the template of a node that has not reached the height.
+// new data. After an upgrade, halt-height stays in the template of a node that has not reached that height.
 func hasStaleHaltHeight(observed *census.Census, ordinal int, planned *v1alpha1.Transition) bool {
 	current := observed.NodeStates.ByOrdinal[ordinal]
 	staleHaltHeight := current.HaltHeight > 0 && current.HaltHeight < observed.Height
@@ -238,8 +251,8 @@ func (rs *resyncer) recordStart(ctx context.Context, ordinal int, planned *v1alp
 		return errors.Join(fault.New(fault.Config, "the ValidatorNetwork CRD lacks the fields for the user and the Kubernetes node of a resync Job").
 			WithAdvice("update the CRDs: %s", remedy.UpdateCRDs()), rs.DropTransition(ctx, ordinal))
 	}
-	// Switch the StatefulSet to the OnDelete strategy, so that a lost pod is not recreated from its previous revision.
-	// The binary from before an upgrade must not open the new data.
+	// If the revision changes, switch the StatefulSet to the OnDelete strategy (PinTemplate), so that a lost pod is not
+	// recreated from its previous revision. The binary from before an upgrade must not open the new data.
 	if err == nil && planned.FromRevision != planned.ToRevision {
 		err = rs.ApplyWorkloadChanges(ctx, []workload.Update{{Ordinal: ordinal, Strategy: workload.PinTemplate}})
 	}
@@ -256,12 +269,13 @@ func wereFieldsPruned(sent, stored *v1alpha1.ResyncRequest) bool {
 }
 
 // checkSafeToStop allows the stop of a validator in two states: it votes from a ready pod and the chain keeps its
-// quorum without it, or its key has stopped voting. In any other state, another process may hold the key.
+// quorum without it, or its key has stopped voting. In any other state, the key votes although the pod does not work,
+// so another process might have the key.
 func (rs *resyncer) checkSafeToStop(observed *census.Census, validator *census.Validator, blocksLeft int64, stoppedVoting bool) error {
 	if err := plan.CheckResync(rs.session.Network, observed, validator, blocksLeft); err != nil || observed.IsHalted() || control.Disabled("resync-quorum") {
 		return err
 	}
-	// A node that has just started may not vote yet, which must not be taken as evidence of damaged data.
+	// A node that has just started might not be voting yet, which must not be taken as evidence of damaged data.
 	if stoppedVoting && validator.SetEntry != nil && gate.IsFreshlyRestarted(observed, validator.Pod, plan.RestartTime(rs.session.Network)) {
 		return fault.New(fault.Refused, "the pod of %s is still starting, and may sign again with its data", observed.DisplayName(validator.Ordinal)).
 			WithAdvice("if it does not sign within %s of its start, %s", plan.RestartTime(rs.session.Network), remedy.RunCommandAgain)

@@ -26,8 +26,8 @@ import (
 
 // This file contains the waits of a resync, the replacement of a validator's chain data, and decides when they end. The
 // data is replaced by the wrapper rollcall-node in the pod, or by a Job; both log reports on their progress. A census
-// is a snapshot of the pods and the chain. A pod has "strayed" if it was recreated with another StatefulSet revision
-// than the planned revision.
+// is a snapshot of the pods and the chain. A pod has an "accidental revision" if it was recreated from a pod template
+// that was edited during the resync.
 
 // refusalError returns the error for a request that rollcall-node or the Job has refused.
 func refusalError(report *nodeapi.ResyncStatus) error {
@@ -78,11 +78,12 @@ func (p progress) abortError(cause error) error {
 	return cause
 }
 
-// maxResyncDuration equals the deadline of a run. StartLimit bounds only the time without progress.
+// maxResyncDuration bounds a wait that keeps making progress, and equals the deadline of a whole run. The time without
+// progress has a much shorter limit, StartTimeout.
 const maxResyncDuration = 24 * time.Hour
 
-// pollUntilDone polls a validator's resync for as long as it makes progress, and returns the last report. The census
-// that poll gets is nil if the chain cannot be observed.
+// pollUntilDone polls a validator's resync for as long as it makes progress, and returns the last report. If the chain
+// cannot be observed, poll is called with a nil census.
 func (rs *resyncer) pollUntilDone(
 	ctx context.Context, ordinal int, description string, poll func(context.Context, workload.NodeState, *census.Census) (progress, error),
 ) (*nodeapi.ResyncStatus, error) {
@@ -91,9 +92,10 @@ func (rs *resyncer) pollUntilDone(
 	var result progress
 	var lastFingerprint string
 	err := rs.WaitWithActions(ctx, description, step.WaitLimit{MinDuration: maxResyncDuration}, rs.Timeouts.ReadyPoll,
-		func(ctx context.Context, liveness *step.BlockMonitor, effects *gate.PodActions) (step.PollResult, error) {
+		func(ctx context.Context, blockMonitor *step.BlockMonitor, podActions *gate.PodActions) (step.PollResult, error) {
 			workloads, err := rs.session.Workload.List(ctx)
-			// Stop waiting for an unreachable cluster: replacing a lost validator needs the lock that this run holds.
+			// Give up if the cluster stays unreachable. The user might have to replace its validators, and that
+			// operation needs the network's lock, which this run holds.
 			if errors.Is(err, workload.ErrClusterUnreadable) && time.Since(lastProgressAt) > rs.StartTimeout() {
 				return step.Failed(err), nil
 			}
@@ -102,7 +104,7 @@ func (rs *resyncer) pollUntilDone(
 			}
 			// After this poll, start any pods that the StatefulSet controller holds back because an earlier pod is not
 			// ready.
-			effects.StartDelayedPodsOf = workloads
+			podActions.StartDelayedPodsOf = workloads
 			observed, _ := rs.TakeCensus(ctx, ordinal) // the data can be replaced without observing the chain
 			current := workloads.ByOrdinal[ordinal]
 			if result, err = poll(ctx, current, observed); err != nil {
@@ -115,8 +117,10 @@ func (rs *resyncer) pollUntilDone(
 			if phase := podMonitor.StartPhase(ordinal); phase != "" && result.report == nil {
 				result.WaitingFor += "; " + phase
 			}
-			if trouble := podMonitor.PodProblem(ordinal); trouble != "" { // a crash-looping node seems to advance after each restart, which does not count
-				result.WaitingFor = trouble
+			// While the pod has a problem, a changed fingerprint is not progress: a crash-looping node seems to advance
+			// after each restart.
+			if problem := podMonitor.PodProblem(ordinal); problem != "" {
+				result.WaitingFor = problem
 			} else if result.fingerprint != lastFingerprint {
 				lastFingerprint, lastProgressAt = result.fingerprint, time.Now()
 			}
@@ -124,7 +128,7 @@ func (rs *resyncer) pollUntilDone(
 				stuckErr = result.abortError(fault.New(fault.TimedOut, "no progress for %s", rs.StartTimeout()).Because("%s", result.WaitingFor))
 			}
 			if !result.EndsWait() {
-				result.Failure = rs.reasonToStopWaiting(ctx, observed, liveness, ordinal, current, result, stuckErr)
+				result.Failure = rs.reasonToStopWaiting(ctx, observed, blockMonitor, ordinal, current, result, stuckErr)
 			}
 			if observed != nil {
 				result.WaitingFor += gate.JailCountdownSuffix(rs.PendingTransition(ordinal), observed.Height)
@@ -134,7 +138,7 @@ func (rs *resyncer) pollUntilDone(
 	if !errors.Is(err, restart.ErrAccidentalRevision) {
 		return result.report, err
 	}
-	// The pod has strayed. Replace it with a pod of the planned revision, and wait again.
+	// The pod has an accidental revision. Replace it with a pod of the planned revision, and wait again.
 	if err := rs.RestoreRevision(ctx, ordinal); err != nil {
 		return nil, err
 	}
@@ -144,18 +148,19 @@ func (rs *resyncer) pollUntilDone(
 // reasonToStopWaiting returns the error that ends the wait for an unfinished resync, or nil to keep waiting. If there
 // is no more urgent cause, it returns stuckErr, which may be nil.
 func (rs *resyncer) reasonToStopWaiting(
-	ctx context.Context, observed *census.Census, liveness *step.BlockMonitor, ordinal int, current workload.NodeState, result progress, stuckErr error,
+	ctx context.Context, observed *census.Census, blockMonitor *step.BlockMonitor, ordinal int, current workload.NodeState, result progress, stuckErr error,
 ) error {
 	switch pending, unreachableErr := rs.PendingTransition(ordinal), restartcheck.CheckDeletionCanFinish(current.Pod, rs.session.Now()); {
 	case rs.HasAccidentalRevision(ordinal, current):
 		return restart.ErrAccidentalRevision
 	case unreachableErr != nil:
 		return fault.New(fault.TimedOut, "%w: %w", restart.ErrInconclusive, unreachableErr)
-	case rs.IsUpgradeWaiting(ctx, liveness):
+	case rs.IsUpgradeWaiting(ctx, blockMonitor):
 		return fault.New(fault.TimedOut, "%w: the chain is halted, and an upgrade is pending", restart.ErrInconclusive).
 			WithAdvice("find the cause with: %s", remedy.Doctor())
 	case result.canRevert && observed != nil && rs.mustRevertNow(observed, observed.Get(ordinal), pending) && !control.Disabled("resync-deadline"):
-		return result.abortError(fault.New(fault.TimedOut, "the new data was not ready in time%s: %s", gate.JailCountdownSuffix(pending, observed.Height), result.WaitingFor).
+		return result.abortError(fault.New(fault.TimedOut, "the new data was not ready in time%s: %s",
+			gate.JailCountdownSuffix(pending, observed.Height), result.WaitingFor).
 			WithAdvice("use a faster source or a newer snapshot, or replace the validator: %s", remedy.Replace(rs.session.Layout.Name(ordinal))))
 	}
 	return stuckErr
@@ -170,20 +175,22 @@ func (rs *resyncer) mustRevertNow(observed *census.Census, validator *census.Val
 	if observed.BlockInterval <= 0 || !observed.IsMissingBlocks(validator.Identity.Address) {
 		return false
 	}
-	// Keep new data on which the node has caught up, if the validator was not signing with the previous data either.
+	// MinSigningHeight is set if the validator had stopped signing before the resync. The previous data is then no
+	// better, so keep the new data once the node has caught up on it.
 	synced, _ := observed.IsSynced(validator)
 	newDataIsBetter := synced && pending.MinSigningHeight > 0 && pending.Resync.Replaced
 	if newDataIsBetter && !control.Disabled("resync-that-has-caught-up") {
 		return false
 	}
-	// Reserve the time of four restarts for the revert, but at most half of the blocks that the resync began with.
+	// Reserve the time of four restarts for the revert, but at most half of the blocks that the validator could miss
+	// when the resync began.
 	const restartsReserved = 4
 	return rs.IsJailNear(observed, validator, pending) ||
 		pending.JailHeight-observed.Height < min(restartsReserved*rs.RestartBlocks(observed), (pending.JailHeight-pending.Height)/2)
 }
 
-// awaitPlannedRevision waits until a validator has a pod again, and replaces a pod that has strayed. That can happen
-// because a StatefulSet that was scaled down for a Job creates its pod from the current template.
+// awaitPlannedRevision waits until a validator has a pod again, and replaces the pod if it has an accidental revision.
+// That can happen because a StatefulSet that was scaled down for a Job creates its pod from the current template.
 func (rs *resyncer) awaitPlannedRevision(ctx context.Context, ordinal int) error {
 	_, err := rs.pollUntilDone(ctx, ordinal, rs.session.Layout.DisplayName(ordinal)+" to start",
 		func(_ context.Context, current workload.NodeState, _ *census.Census) (progress, error) {
@@ -192,8 +199,8 @@ func (rs *resyncer) awaitPlannedRevision(ctx context.Context, ordinal int) error
 	return err
 }
 
-// awaitSync waits until a validator's node has caught up with its new data. With amend, the caller adds what it knows
-// about the volume to the result of each poll.
+// awaitSync waits until a validator's node has caught up with its new data. amend is called after each poll, and can
+// change the poll's result, for example to report whether the previous data can still be restored.
 func (rs *resyncer) awaitSync(ctx context.Context, ordinal int, amend func(context.Context, *corev1.Pod, *progress) error) error {
 	smallestLag := int64(math.MaxInt64)
 	_, err := rs.pollUntilDone(ctx, ordinal, rs.session.Layout.DisplayName(ordinal)+" to catch up",
@@ -226,7 +233,8 @@ func (rs *resyncer) awaitSync(ctx context.Context, ordinal int, amend func(conte
 // syncStatus reports whether a validator is synced and ready, and otherwise what it is waiting for.
 func (rs *resyncer) syncStatus(observed *census.Census, ordinal int, current workload.NodeState) (waitingFor string, done bool) {
 	validator := observed.Get(ordinal)
-	// In a large network a census does not query every validator's node.
+	// In a large network a census does not query every validator's node. Skip the sync check for a node that was not
+	// queried.
 	synced, reason := observed.IsSynced(validator)
 	queried := validator.SetEntry == nil || validator.Node != nil || validator.NodeErr != nil
 	if !synced && queried {

@@ -16,10 +16,11 @@ import (
 // FinishRestart completes the restarts that an interrupted run has recorded in the status: it waits for the validators
 // to sign, or rolls them back. If that run has not deleted a pod yet, the pod's restart is cancelled, because the
 // quorum check that allowed it is out of date.
-func FinishRestart(ctx context.Context, _ *step.Session, runner *restart.Runner, batch roster.Ordinals, units *workload.NodeStates) error {
+func FinishRestart(ctx context.Context, _ *step.Session, runner *restart.Runner, batch roster.Ordinals, nodeStates *workload.NodeStates) error {
 	var started roster.Ordinals
-	// The interrupted run may have left the update strategy OnDelete. Any pod that was evicted since then has the new
-	// template too, so it is verified together with the batch.
+	// The interrupted run might have left the update strategy OnDelete. Any pod that was evicted since then has the new
+	// template too, so it is verified together with the batch. RecordBystanders finds those pods, and records their
+	// restarts in the status.
 	if runner.LastCensus != nil {
 		var err error
 		if started, err = runner.RecordBystanders(ctx, runner.LastCensus, batch); err != nil {
@@ -28,7 +29,7 @@ func FinishRestart(ctx context.Context, _ *step.Session, runner *restart.Runner,
 	}
 	for _, ordinal := range batch {
 		switch record := runner.PendingTransition(ordinal); {
-		case !gate.OldPodStillExists(units.ByOrdinal[ordinal], record):
+		case !gate.OldPodStillExists(nodeStates.ByOrdinal[ordinal], record):
 			started = started.Union(roster.Ordinals{ordinal})
 		case transition.TraitsOf(record).IsRollingRestart:
 			if err := runner.DropTransition(ctx, ordinal); err != nil {
@@ -43,20 +44,21 @@ func FinishRestart(ctx context.Context, _ *step.Session, runner *restart.Runner,
 }
 
 // FinishRollback continues the rollbacks of an earlier run.
-func FinishRollback(ctx context.Context, _ *step.Session, runner *restart.Runner, batch roster.Ordinals, units *workload.NodeStates) error {
-	return runner.RollBack(ctx, units, batch, errors.New("an earlier run found that the new pod did not sign"))
+func FinishRollback(ctx context.Context, _ *step.Session, runner *restart.Runner, batch roster.Ordinals, nodeStates *workload.NodeStates) error {
+	return runner.RollBack(ctx, nodeStates, batch, errors.New("an earlier run found that the new pod did not sign"))
 }
 
 // startBlockedPods creates the pods that a StatefulSet with the policy OrderedReady does not recreate while a pod with
 // a lower ordinal is unready. It acts only in a run that the periodic reconciliation has started. It must be that run's
-// first action, because a restart that cannot continue would end the run.
+// first action: the run ends as soon as it meets a restart that needs the user's help, and would then never create the
+// pods.
 func startBlockedPods(ctx context.Context, session *step.Session) error {
 	if !session.Common.Resume || session.LockHold == nil || session.Layout.HasNamedValidators() {
 		return nil
 	}
-	units, err := session.Workload.List(ctx)
-	if err != nil || len(plan.BlockedByStalledPod(session.Network, units)) == 0 {
+	nodeStates, err := session.Workload.List(ctx)
+	if err != nil || len(plan.BlockedByStalledPod(session.Network, nodeStates)) == 0 {
 		return err
 	}
-	return workload.CreateBlockedPods(ctx, session.Clients, units, session.WorkloadChange())
+	return workload.CreateBlockedPods(ctx, session.Clients, nodeStates, session.WorkloadChange())
 }

@@ -19,26 +19,27 @@ import (
 // if their restart would block the other restarts. It returns a warning for each removed follower. If no other node
 // would remain, it removes nothing, so that the run reports the followers' problem as an error.
 func excludeUnfitFollowers(
-	ctx context.Context, session *step.Session, restartGate *gate.Gate, snapshot *census.Census, rolling plan.RollingRestart,
+	ctx context.Context, session *step.Session, restartGate *gate.Gate, observed *census.Census, rolling plan.RollingRestart,
 	haltChange plan.HaltHeightChange,
 ) (_ plan.RollingRestart, warnings []remedy.Advice) {
-	remaining := rolling.RemainingNodes(snapshot)
+	remaining := rolling.RemainingNodes(observed)
 	followers := roster.FollowersAmong(remaining)
 	if len(followers) == 0 {
 		return rolling, nil
 	}
-	session.ReadMesh(ctx, snapshot)
-	if len(session.Common.Names) > 0 {
+	session.ReadMesh(ctx, observed)
+	if len(session.Common.Names) > 0 { // the user has named the nodes to restart, so none is left out
 		return rolling, nil
 	}
 	var unfit roster.Ordinals
 	for _, ordinal := range followers.Without(haltChange.PodsToRestart) {
+		// A roll that changes the nodes' halt-height setting restarts only the nodes that need that change.
 		reason := remedy.Text("it does not get the halt height")
 		if len(haltChange.PodsToRestart) == 0 {
-			reason = followerExclusionReason(ctx, session, restartGate, snapshot, rolling, ordinal)
+			reason = followerExclusionReason(ctx, session, restartGate, observed, rolling, ordinal)
 		}
 		if !reason.IsEmpty() {
-			unfit, warnings = append(unfit, ordinal), append(warnings, remedy.New("%s is left out: %s", snapshot.DisplayName(ordinal), reason))
+			unfit, warnings = append(unfit, ordinal), append(warnings, remedy.New("%s is left out: %s", observed.DisplayName(ordinal), reason))
 		}
 	}
 	if len(unfit) == len(remaining) {
@@ -46,33 +47,34 @@ func excludeUnfitFollowers(
 	}
 	rolling.Ordinals = rolling.Ordinals.Without(unfit)
 	if rolling.DeploysTemplate {
-		rolling.TemplatesHash = snapshot.NodeStates.TemplatesHash(rolling.Ordinals)
+		rolling.TemplatesHash = observed.NodeStates.TemplatesHash(rolling.Ordinals)
 	}
 	return rolling, warnings
 }
 
 // followerExclusionReason returns why a follower is left out of the roll, or remedy.None if it can be restarted.
 func followerExclusionReason(
-	ctx context.Context, session *step.Session, restartGate *gate.Gate, snapshot *census.Census, rolling plan.RollingRestart, ordinal int,
+	ctx context.Context, session *step.Session, restartGate *gate.Gate, observed *census.Census, rolling plan.RollingRestart, ordinal int,
 ) remedy.Advice {
-	follower, rollByName := snapshot.Get(ordinal), remedy.Roll(session.Layout.Name(ordinal))
-	plannedRestart, err := gate.PlanRestart(ctx, session, snapshot, *follower, gate.RestartOptions{UseCurrentTemplate: rolling.DeploysTemplate, NoRollback: rolling.NoRollback})
+	follower, rollByName := observed.Get(ordinal), remedy.Roll(session.Layout.Name(ordinal))
+	plannedRestart, err := gate.PlanRestart(ctx, session, observed, *follower,
+		gate.RestartOptions{UseCurrentTemplate: rolling.DeploysTemplate, NoRollback: rolling.NoRollback})
 	if err == nil && !rolling.AllowPause {
-		err = plan.RequireNoPause(snapshot, roster.Ordinals{ordinal}, rollByName.WithParameter(operation.ParamAllowPause, true))
+		err = plan.RequireNoPause(observed, roster.Ordinals{ordinal}, rollByName.WithParameter(operation.ParamAllowPause, true))
 	}
-	if err == nil && !snapshot.IsHalted() {
-		_, _, err = rolling.NextBatch(session.Network, snapshot, roster.Ordinals{ordinal}, 1)
-		err = cmp.Or(err, restartGate.PreviewJailRisk(ctx, snapshot, *follower, plannedRestart))
+	if err == nil && !observed.IsHalted() {
+		_, _, err = rolling.NextBatch(session.Network, observed, roster.Ordinals{ordinal}, 1)
+		err = cmp.Or(err, restartGate.PreviewJailRisk(ctx, observed, *follower, plannedRestart))
 	}
-	switch health, facts := snapshot.Health(*follower), rollout.NewPlanner(session.Network, snapshot.NodeStates); {
+	switch health, planner := observed.Health(*follower), rollout.NewPlanner(session.Network, observed.NodeStates); {
 	case fault.HasCode(err, fault.Refused), fault.HasCode(err, fault.Config):
 		return step.ErrorAdvice(err)
-	case health.State == census.Down && !snapshot.IsHalted():
+	case health.State == census.Down && !observed.IsHalted():
 		return remedy.New("%s; to restart it, run: %s", health.Message, rollByName)
 	// When a validator fails with a new template, the followers' templates are marked as failed too. Retrying the
 	// validator also retries the followers. A follower is therefore excluded only if its template has failed and no
 	// validator's has.
-	case rolling.DeploysTemplate && facts.HasFailedTemplate(ordinal) && !facts.HasFailedTemplate(roster.WithoutFollowers(rolling.Ordinals)...):
+	case rolling.DeploysTemplate && planner.HasFailedTemplate(ordinal) && !planner.HasFailedTemplate(roster.WithoutFollowers(rolling.Ordinals)...):
 		return remedy.New("its pod template has failed; to try it again, run: %s", rollByName)
 	}
 	return remedy.None

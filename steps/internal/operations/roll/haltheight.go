@@ -24,86 +24,90 @@ import (
 // checkHaltHeightReachableInTime returns an error if the restarts are too slow to give every node the halt height in
 // time. It does so only while more than half of the nodes lack the setting, when reverting is faster than continuing.
 //
-// It also records the templates as failed, which makes the periodic reconciliation remove the setting. The
-// reconciliation would otherwise continue the roll, because it has only an estimate of the restart time.
-func (r *roller) checkHaltHeightReachableInTime(ctx context.Context, snapshot *census.Census) error {
-	height := plan.NextHaltHeight(r.session.Network, snapshot.Height)
+// With the error, it records the pod templates as failed, which makes the periodic reconciliation remove the setting.
+// The reconciliation would otherwise continue the roll: this run has measured how slow the restarts are, but the
+// reconciliation has only an estimate.
+func (r *roller) checkHaltHeightReachableInTime(ctx context.Context, observed *census.Census) error {
+	height := plan.NextHaltHeight(r.session.Network, observed.Height)
 	if height == 0 || !r.DeploysTemplate || len(r.restartCount) == 0 {
 		return nil
 	}
-	if snapshot.BlockInterval <= 0 || control.Disabled("halt-height-pace") {
+	if observed.BlockInterval <= 0 || control.Disabled("halt-height-pace") {
 		return nil
 	}
-	var templates []string
-	for _, ordinal := range r.RemainingNodes(snapshot) {
-		if unit := snapshot.NodeStates.ByOrdinal[ordinal]; unit.HaltHeight == height {
-			templates = append(templates, unit.TemplateRevision)
+	var templates []string // for each node that has yet to get the halt height, the revision of its pod template
+	for _, ordinal := range r.RemainingNodes(observed) {
+		if nodeState := observed.NodeStates.ByOrdinal[ordinal]; nodeState.HaltHeight == height {
+			templates = append(templates, nodeState.TemplateRevision)
 		}
 	}
-	blocksPerRestart := r.runner.RestartBlocks(snapshot) + int64(census.RequiredSignedBlocks(r.session.Network))
-	if 2*len(templates) <= len(snapshot.NodeStates.Pods()) || int64(len(templates))*blocksPerRestart <= height-snapshot.Height {
+	blocksPerRestart := r.runner.RestartBlocks(observed) + int64(census.RequiredSignedBlocks(r.session.Network))
+	atLeastHalfDone := 2*len(templates) <= len(observed.NodeStates.Pods())
+	finishesInTime := int64(len(templates))*blocksPerRestart <= height-observed.Height
+	if atLeastHalfDone || finishesInTime {
 		return nil
 	}
 	if err := r.runner.UpdateStatus(ctx, func(vnet *v1alpha1.ValidatorNetwork) { network.FailRollout(vnet, templates...) }); err != nil {
 		return err
 	}
 	return fault.New(fault.Refused, "halt height %d cannot reach %s in time: a restart takes %s",
-		height, plan.CountNoun(len(templates), "more validator"), census.FormatBlocks(int(blocksPerRestart), snapshot.BlockInterval)).
+		height, plan.CountNoun(len(templates), "more validator"), census.FormatBlocks(int(blocksPerRestart), observed.BlockInterval)).
 		WithAdvice("reconcile removes the setting; raise spec.safety.restartSeconds, and choose a later height in spec.upgrades: %s",
 			edit.Network(r.session.Network))
 }
 
 // requireHaltHeightConfirmed returns an error if a restarted node does not report the expected halt height. If this
 // roll gives the setting to more nodes, it also checks the nodes that an earlier run has restarted, because that run
-// may have been killed before this check.
-func (r *roller) requireHaltHeightConfirmed(ctx context.Context, snapshot *census.Census) error {
-	height := plan.NextHaltHeight(r.session.Network, snapshot.Height)
-	if height == 0 || snapshot.IsHalted() {
+// might have been killed before this check.
+func (r *roller) requireHaltHeightConfirmed(ctx context.Context, observed *census.Census) error {
+	height := plan.NextHaltHeight(r.session.Network, observed.Height)
+	if height == 0 || observed.IsHalted() {
 		return nil
 	}
-	units, remaining := snapshot.NodeStates, r.RemainingNodes(snapshot)
+	nodeStates, remaining := observed.NodeStates, r.RemainingNodes(observed)
 	lacksHaltHeight := func(ordinal int) bool {
-		return workload.HaltHeight(workload.NodeContainer(units.ByOrdinal[ordinal].Pod)) != height
+		return workload.HaltHeight(workload.NodeContainer(nodeStates.ByOrdinal[ordinal].Pod)) != height
 	}
 	setsOnMoreNodes := r.DeploysTemplate && slices.ContainsFunc(remaining, func(ordinal int) bool {
-		return units.ByOrdinal[ordinal].HaltHeight == height && lacksHaltHeight(ordinal)
+		return nodeStates.ByOrdinal[ordinal].HaltHeight == height && lacksHaltHeight(ordinal)
 	})
-	nodes := slices.DeleteFunc(units.ExpectedNodes().Without(remaining), func(ordinal int) bool {
-		if lacksHaltHeight(ordinal) || r.haltHeightConfirmed[units.ByOrdinal[ordinal].Pod.UID] || !workload.IsReady(units.ByOrdinal[ordinal].Pod) {
+	nodes := slices.DeleteFunc(nodeStates.ExpectedNodes().Without(remaining), func(ordinal int) bool {
+		if lacksHaltHeight(ordinal) || r.haltHeightConfirmed[nodeStates.ByOrdinal[ordinal].Pod.UID] || !workload.IsReady(nodeStates.ByOrdinal[ordinal].Pod) {
 			return true
 		}
 		return !setsOnMoreNodes && r.restartCount[ordinal] == 0
 	})
-	ignored, queryErrors := r.session.ConfirmHaltHeights(ctx, units, nodes)
-	if err := upgrade.RequireHaltHeightConfirmed(r.session.Network, units, height, ignored); err != nil {
+	nodesIgnoringSetting, queryErrors := r.session.ConfirmHaltHeights(ctx, nodeStates, nodes)
+	if err := upgrade.RequireHaltHeightConfirmed(r.session.Network, nodeStates, height, nodesIgnoringSetting); err != nil {
 		return err
 	}
 	for _, ordinal := range nodes {
-		r.haltHeightConfirmed[units.ByOrdinal[ordinal].Pod.UID] = queryErrors[ordinal] == nil
+		r.haltHeightConfirmed[nodeStates.ByOrdinal[ordinal].Pod.UID] = queryErrors[ordinal] == nil
 		if queryErrors[ordinal] != nil && r.restartCount[ordinal] > 0 {
-			return fault.New(fault.Transient, "%s has not confirmed halt height %d yet", snapshot.DisplayName(ordinal), height).
+			return fault.New(fault.Transient, "%s has not confirmed halt height %d yet", observed.DisplayName(ordinal), height).
 				Because("%w", queryErrors[ordinal])
 		}
 	}
 	return nil
 }
 
-// podsForHaltHeightChange returns the validators that a run restarts to change the halt height. A removal is urgent,
-// because each node that keeps the setting will stop. A removal therefore skips the validators whose restart is
-// refused, and the next run reports those validators.
+// podsForHaltHeightChange returns the validators that a run restarts to change the halt height. A removal of the
+// setting is urgent, because each node that keeps it will stop at that height. A removal therefore skips the validators
+// whose restart is refused, and the next run reports those validators.
 func podsForHaltHeightChange(
-	ctx context.Context, session *step.Session, snapshot *census.Census, haltChange plan.HaltHeightChange,
+	ctx context.Context, session *step.Session, observed *census.Census, haltChange plan.HaltHeightChange,
 ) roster.Ordinals {
 	if !haltChange.IsRemoval() {
 		return haltChange.PodsToRestart
 	}
 	restartable := slices.DeleteFunc(slices.Clone(haltChange.PodsToRestart), func(o int) bool {
 		var err error
-		if validator := snapshot.Get(o); validator != nil {
-			_, err = gate.PlanRestart(ctx, session, snapshot, *validator, gate.RestartOptions{UseCurrentTemplate: true})
+		if validator := observed.Get(o); validator != nil {
+			_, err = gate.PlanRestart(ctx, session, observed, *validator, gate.RestartOptions{UseCurrentTemplate: true})
 		}
-		// Restarting a node that fails for another reason would mark the template as failed for all nodes.
-		return fault.HasCode(err, fault.Refused) || fault.HasCode(err, fault.Config) || plan.CrashesWithoutHaltMessage(snapshot.NodeStates.ByOrdinal[o].Pod)
+		// Also skip a node that crashes for a reason other than the halt height. It would crash after the restart too,
+		// and the new template would then be marked as failed for all nodes.
+		return fault.HasCode(err, fault.Refused) || fault.HasCode(err, fault.Config) || plan.CrashesWithoutHaltMessage(observed.NodeStates.ByOrdinal[o].Pod)
 	})
 	if len(restartable) == 0 {
 		return haltChange.PodsToRestart

@@ -33,29 +33,31 @@ type pacer struct {
 }
 
 func newPacer(ctx context.Context, session *step.Session, atOnce operation.RestartLimit) *pacer {
-	dataUnknown := func(snapshot *census.Census, o int) bool {
-		result, err := session.RestartChecker(snapshot.NodeStates).Check(ctx, restartcheck.DataCheck,
-			restartcheck.Restart{Ordinal: o, Revision: snapshot.NodeStates.ByOrdinal[o].TemplateRevision})
+	dataUnknown := func(observed *census.Census, o int) bool {
+		result, err := session.RestartChecker(observed.NodeStates).Check(ctx, restartcheck.DataCheck,
+			restartcheck.Restart{Ordinal: o, Revision: observed.NodeStates.ByOrdinal[o].TemplateRevision})
 		return err != nil || result.Verdict != restartcheck.OK
 	}
 	return &pacer{Batcher: plan.Batcher{AtOnce: atOnce, MayLoseData: dataUnknown}, session: session, specEdits: map[int]string{}}
 }
 
 // setTrial sets how long a node's new pod must stay ready. The first node with a new template gets the longest trial.
-// Followers (non-validator nodes) have other templates than validators, so their first node gets such a trial too.
-func (p *pacer) setTrial(ctx context.Context, snapshot *census.Census, validator census.Validator, record *v1alpha1.Transition) error {
-	units, ordinal := snapshot.NodeStates, validator.Ordinal
+// Followers (non-validator nodes) have their own templates, so the first follower of each StatefulSet gets the longest
+// trial too.
+func (p *pacer) setTrial(ctx context.Context, observed *census.Census, validator census.Validator, record *v1alpha1.Transition) error {
+	nodeStates, ordinal := observed.NodeStates, validator.Ordinal
 	isFirstTrial := !p.TemplateVerified
 	if validator.IsFollower() {
-		isFirstTrial = !slices.ContainsFunc(p.verifiedNodes, func(o int) bool { return units.InSameStatefulSet(o, ordinal) })
+		isFirstTrial = !slices.ContainsFunc(p.verifiedNodes, func(o int) bool { return nodeStates.InSameStatefulSet(o, ordinal) })
 	}
+	// A node with its own StatefulSet skips its trial if another node has already passed a trial with the same edit.
 	// Nodes that share a StatefulSet never skip their trial, because minReadySeconds applies to every pod, as in a
 	// rolling update.
-	if err := restart.SetTrialPeriod(ctx, p.session, units, ordinal, record, isFirstTrial); err != nil || record.TrialSeconds == 0 ||
-		units.SharesStatefulSet(ordinal) {
+	if err := restart.SetTrialPeriod(ctx, p.session, nodeStates, ordinal, record, isFirstTrial); err != nil || record.TrialSeconds == 0 ||
+		nodeStates.SharesStatefulSet(ordinal) {
 		return err
 	}
-	p.specEdits[ordinal] = p.specEditKey(ctx, units, ordinal, record)
+	p.specEdits[ordinal] = p.specEditKey(ctx, nodeStates, ordinal, record)
 	passedSameEdit := func(o int) bool {
 		return p.specEdits[o] == p.specEdits[ordinal] && roster.IsFollower(o) == validator.IsFollower()
 	}
@@ -77,24 +79,25 @@ func (p *pacer) recordSuccess(batch []census.Validator) {
 
 // specEditKey returns a key for the edit of the pod spec that a restart deploys. The key is empty if the edit is
 // unknown, or does not affect the spec.
-func (p *pacer) specEditKey(ctx context.Context, units *workload.NodeStates, ordinal int, record *v1alpha1.Transition) string {
-	from, fromErr := p.session.RestartChecker(units).PodFromRevision(ctx, ordinal, record.FromRevision)
-	to, toErr := p.session.RestartChecker(units).PodFromRevision(ctx, ordinal, record.ToRevision)
+func (p *pacer) specEditKey(ctx context.Context, nodeStates *workload.NodeStates, ordinal int, record *v1alpha1.Transition) string {
+	from, fromErr := p.session.RestartChecker(nodeStates).PodFromRevision(ctx, ordinal, record.FromRevision)
+	to, toErr := p.session.RestartChecker(nodeStates).PodFromRevision(ctx, ordinal, record.ToRevision)
 	if fromErr != nil || toErr != nil {
 		return ""
 	}
 	if lines := changedLines(from.Spec, to.Spec); len(lines) > 0 {
-		return fmt.Sprint(units.ByOrdinal[ordinal].MinReadySeconds, lines)
+		return fmt.Sprint(nodeStates.ByOrdinal[ordinal].MinReadySeconds, lines)
 	}
 	return ""
 }
 
-// changedLines compares two specs as YAML. It returns how often each line was added (positive) or removed
-// (negative). Names that differ between StatefulSets occur in both specs, and so do not appear in the result.
+// changedLines compares two specs as YAML. It returns how often each line was added (positive) or removed (negative).
+// Unchanged lines, such as the name of a node's own Secret, cancel out. The same edit of two different StatefulSets
+// therefore has the same result.
 func changedLines(from, to corev1.PodSpec) map[string]int {
 	counts := map[string]int{}
 	for sign, spec := range map[int]corev1.PodSpec{-1: from, 1: to} {
-		text, _ := yaml.Marshal(spec) // it was decoded from JSON
+		text, _ := yaml.Marshal(spec) // cannot fail, because the spec was decoded from JSON
 		for line := range strings.Lines(string(text)) {
 			counts[line] += sign
 		}
@@ -105,7 +108,7 @@ func changedLines(from, to corev1.PodSpec) map[string]int {
 
 // addTrialTimes adds the trial times of the first and the later batches to a plan.
 func (p *pacer) addTrialTimes(
-	ctx context.Context, snapshot *census.Census, rollPlan *plan.Plan, transitions map[int]*v1alpha1.Transition,
+	ctx context.Context, observed *census.Census, rollPlan *plan.Plan, transitions map[int]*v1alpha1.Transition,
 ) error {
 	batches := rollPlan.Batches
 	if len(batches) == 0 { // the run first waits for an unavailable validator
@@ -114,8 +117,8 @@ func (p *pacer) addTrialTimes(
 	for i, batch := range batches {
 		var nodes []census.Validator
 		for _, ordinal := range batch.Ordinals {
-			nodes = append(nodes, *snapshot.Get(ordinal))
-			if err := p.setTrial(ctx, snapshot, *snapshot.Get(ordinal), transitions[ordinal]); err != nil {
+			nodes = append(nodes, *observed.Get(ordinal))
+			if err := p.setTrial(ctx, observed, *observed.Get(ordinal), transitions[ordinal]); err != nil {
 				return err
 			}
 			longest := &rollPlan.LaterTrialSeconds
