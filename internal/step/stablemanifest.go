@@ -22,15 +22,20 @@ func (s *Session) WaitForStableCount(ctx context.Context) (*v1alpha1.ValidatorNe
 	if pendingChange == "" {
 		return n, nil
 	}
-	err := s.Wait(ctx, "the changed manifest to stabilize", 6*stableAfter, time.Second, func(ctx context.Context) (_ PollResult, err error) {
-		if n, err = s.Store.Get(ctx); err != nil {
-			return PollResult{}, err
+	var readErr error // of the last poll
+	err := s.Wait(ctx, "the changed manifest to stabilize", 6*stableAfter, time.Second, func(ctx context.Context) (PollResult, error) {
+		n, readErr = s.Store.Get(ctx)
+		if readErr != nil {
+			return PollResult{}, readErr
 		}
 		if latest := network.PendingManifestChange(n); latest != pendingChange {
 			unchangedSince, pendingChange = time.Now(), latest
 		}
 		return DoneIf(pendingChange == "" || time.Since(unchangedSince) >= stableAfter, pendingChange), nil
 	})
+	if readErr != nil {
+		return s.Network, readErr
+	}
 	if fault.HasCode(err, fault.TimedOut) {
 		s.Log.Warn("the manifest keeps changing", "now", pendingChange)
 		err = nil
