@@ -68,7 +68,7 @@ var Kinds = []Kind{
 // Options are the inputs of Find besides the network and its census.
 type Options struct {
 	// MaxChanges is the maximum number of validators that one repair may change. It does not apply to a roll (a
-	// rolling restart), which restarts one validator at a time.
+	// rolling restart), which restarts one validator at a time, nor to the missing pods of a chain that has lost its quorum.
 	MaxChanges int
 	// DeadRunCause is set if a run (a Workflow or Job) has died without releasing the network's lock, and describes how
 	// that run ended. It is empty if the lock is free.
@@ -303,7 +303,7 @@ func (f *finder) selectRepair() {
 		f.BlockedReason = f.userActionNeeded(repair)
 	case f.blockedByHalt(repair):
 		f.BlockedReason = remedy.New("no transaction is sent to a halted chain: find the cause with %s", remedy.Doctor())
-	case repair.Changes > f.options.MaxChanges:
+	case f.exceedsBudget(repair.Changes, f.podsForQuorum(repair)):
 		f.BlockedReason = remedy.New("%d validators would change, which exceeds the budget of %d: run %s to %d manually",
 			repair.Changes, f.options.MaxChanges, repair.Operation, repair.DesiredCount)
 	case f.registerAndCheckDeferred(repair):

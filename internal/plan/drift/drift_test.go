@@ -188,6 +188,8 @@ func TestWhatIsFoundAndWhatIsDone(t *testing.T) {
 		"stopped on purpose":     {change: func(s *scene) { s.o.MaxChanges = 99; s.replicas(0) }, found: "OutOfBounds StatefulSet validator", held: "StatefulSet validator has no replica; to start it again, run kubectl rollcall scale 5"},
 		"above the limit":        {change: func(s *scene) { s.o.MaxChanges = 99; s.replicas(17) }, found: "OutOfBounds StatefulSet validator", repair: "scale-down to 5 (12)"},
 		"more than the budget":   {change: func(s *scene) { s.replicas(10) }, found: "ReplicasChanged StatefulSet validator", held: "5 validators would change, which exceeds the budget of 4: run scale-up to 10 manually"},
+		"a quorum to restore":    {change: func(s *scene) { s.o.MaxChanges = 1; s.replicas(2) }, found: "OutOfBounds StatefulSet validator", repair: "scale-up to 5 (3)"},
+		"a budget of 0":          {change: func(s *scene) { s.o.MaxChanges = 0; s.replicas(2) }, found: "OutOfBounds StatefulSet validator", held: "3 validators would change, which exceeds the budget of 0: run scale-up to 5 manually"},
 		"the recorded number":    {change: func(s *scene) { s.n.Spec.Drift.Policy = "restore"; s.replicas(4) }, found: "ReplicasChanged StatefulSet validator", repair: "scale-up to 5 (1)"},
 		"a hand after the run":   {change: func(s *scene) { s.ended("scale-up", 6, v1alpha1.OperationFailed).scaledBy(9); s.n.Spec.Validators = 6 }, found: "ReplicasChanged StatefulSet validator", repair: "scale-down to 5 (1)"},
 		"an old manifest, fewer": {change: func(s *scene) { s.n.Status.Wanted = 5; s.applied(4) }, found: "ReplicasChanged StatefulSet validator", repair: "scale-up to 5 (1)"},

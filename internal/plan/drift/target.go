@@ -190,7 +190,7 @@ func (f *finder) repairExcessiveScaleDown() *Repair {
 	missing := plan.MissingPods(f.vnet, states, desired)
 	tooFew := len(states.ExpectedValidators()) < int(f.vnet.Spec.Safety.MinValidators) || plan.HaveThirdOfPower(f.vnet, missing, desired)
 	if err != nil || !tooFew || len(missing) == 0 ||
-		len(missing) > f.options.MaxChanges || len(missing.Without(states.ValidatorsAfterScaling(desired))) > 0 {
+		f.exceedsBudget(len(missing), missing) || len(missing.Without(states.ValidatorsAfterScaling(desired))) > 0 {
 		return nil
 	}
 	scaledBy, _ := network.ReplicasWriter(states.SharedStatefulSet)

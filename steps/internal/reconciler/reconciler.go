@@ -21,7 +21,7 @@ import (
 
 // Settings are what the CronJob and the watcher share.
 type Settings struct {
-	Budget        int            `default:"4" desc:"maximum number of validators that one repair may start, stop, stake or unstake; a larger repair is only reported"`
+	Budget        int            `default:"4" desc:"maximum number of validators that one repair may start, stop, stake or unstake, besides pods that restore the quorum; a larger repair is only reported"`
 	RepairTimeout step.WaitLimit `split_words:"true" default:"200 blocks, at least 30m" desc:"how long to wait for a repair; a workflow continues after this timeout"`
 	InstanceID    string         `split_words:"true" desc:"instance ID of the Argo controller for this namespace; if empty, it is detected from the templates' label and earlier workflows"`
 	ReadyTimeout  time.Duration  `split_words:"true" desc:"readyTimeout parameter of a repair; if empty, the template's default is used"`
