@@ -67,12 +67,17 @@ func (f *Planner) IsIrreversible(node int) bool {
 func (f *Planner) rollbackRevision(node int) string {
 	state, proven, pending := f.states.ByOrdinal[node], f.ProvenRevision(node), network.TransitionOf(f.vnet, node)
 	cannotGoBack := f.mayHaveMigrated(node) || pending != nil && pending.NoRollback // such as a recovery or an upgrade that has stalled
-	switch crashes := workload.IsCrashLooping(state.Pod); {
+	entry, crashes, sharesSet := network.RosterEntryOf(f.vnet, node), workload.IsCrashLooping(state.Pod), f.states.SharesStatefulSet(node)
+	isDownWithoutPower := entry != nil && entry.Power == 0 && !workload.IsReady(state.Pod)
+	switch {
 	case cannotGoBack && !f.isSuperseded(node, state.PodRevision):
 		return state.PodRevision
-	case f.isSuperseded(node, proven), crashes && f.states.SharesStatefulSet(node) && !network.IsRevisionFailed(f.vnet, f.BaseRevision(node)):
+	case f.isSuperseded(node, proven), (crashes || isDownWithoutPower) && sharesSet && !network.IsRevisionFailed(f.vnet, f.BaseRevision(node)):
 		return f.BaseRevision(node)
-	case crashes && !f.states.SharesStatefulSet(node):
+	case crashes && isDownWithoutPower && !sharesSet && f.recordedRevision(node) == "":
+		// No revision is known to work. A return to the crashing revision would save no signature, and would make a resync fail too.
+		return state.TemplateRevision
+	case crashes && !sharesSet:
 		return cmp.Or(f.recordedRevision(node), proven)
 	}
 	return proven

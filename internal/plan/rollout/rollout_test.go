@@ -54,6 +54,9 @@ func TestTheFallbackOfATrial(t *testing.T) {
 	}{
 		"a crashing pod among working ones":   {world{pods: "aab", crashes: true}, RestartTarget{"t", "a", false}},
 		"a crashing pod with a record":        {world{pods: "aab", proven: "aaa", crashes: true, each: true}, RestartTarget{"t2", "a2", false}},
+		"a crashing pod without a record":     {world{pods: "aab", crashes: true, each: true}, RestartTarget{"t2", "b2", false}},
+		"the same without voting power":       {world{pods: "aab", crashes: true, each: true, powers: []int64{1, 1, 0}}, RestartTarget{"t2", "t2", false}},
+		"an unready pod without voting power": {world{pods: "aab", powers: []int64{1, 1, 0}}, RestartTarget{"t", "a", false}},
 		"another node has migrated":           {world{pods: "baa", superseded: true}, RestartTarget{"t", "b", false}},
 		"version 0.4.0 has begun a migration": {world{pods: "taa", superseded: true}, RestartTarget{"t", "a", true}},
 	} {
