@@ -6,6 +6,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
@@ -78,10 +79,24 @@ func (s *Session) addArrivingValidator(count int) (err error) {
 		if !s.DesiredValidators.Has(ordinal) {
 			return fault.New(fault.Config, "%s is not the next candidate in this network: %s is",
 				name, fault.JoinNames(s.Layout.Names(s.DesiredValidators.Without(before)))).
-				WithAdvice("name the next candidate instead")
+				WithAdvice("%s", s.adviceForLaterCandidate(ordinal, count))
 		}
 	}
 	return nil
+}
+
+// adviceForLaterCandidate returns the advice for an arriving validator that other candidates precede. That also happens
+// if the count is lowered between the two runs of a handover, when the user can no longer choose another name.
+func (s *Session) adviceForLaterCandidate(ordinal, count int) remedy.Advice {
+	const nameNextCandidate = "name the next candidate instead"
+	for higherCount := count + 1; network.CheckCount(s.Network, higherCount+1) == nil; higherCount++ {
+		validators, err := s.Layout.ValidatorsForCount(higherCount + 1)
+		if err == nil && validators.Has(ordinal) {
+			return remedy.New("%s, or stake the candidates before %s with %s, and %s",
+				nameNextCandidate, s.Layout.Name(ordinal), remedy.Scale(higherCount), remedy.RunCommandAgain)
+		}
+	}
+	return remedy.Text(nameNextCandidate)
 }
 
 // desiredCount returns the run's validator count: its parameter, or else the network's desired count when the run
