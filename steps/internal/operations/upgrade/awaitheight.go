@@ -1,12 +1,14 @@
 package upgrade
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"time"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
@@ -25,6 +27,8 @@ const (
 	responseTimeout = 2 * time.Minute
 	// heightPollInterval is shorter than ImminentWithin, so that the run takes the lock before the height.
 	heightPollInterval = 2 * time.Minute
+	// firstBlockTimeout is how long a run that starts on a halted chain waits for the halt to end.
+	firstBlockTimeout = 15 * time.Minute
 	// maxHeightWait is effectively unlimited: it is longer than the time between any proposal and its upgrade.
 	maxHeightWait = 365 * 24 * time.Hour
 )
@@ -46,6 +50,7 @@ func AwaitHeight(ctx context.Context, session *step.Session, target Target) (ste
 		return step.Result{}, err
 	}
 	entryAdded, nodeHasResponded, start := false, false, time.Now()
+	var firstHead int64
 	err = session.Wait(ctx, "the upgrade height", maxHeightWait, heightPollInterval, func(ctx context.Context) (_ step.PollResult, err error) {
 		// Days may have passed since the network was read.
 		if err := session.ReadNetwork(ctx); err != nil {
@@ -66,7 +71,7 @@ func AwaitHeight(ctx context.Context, session *step.Session, target Target) (ste
 		if err := next.refreshHeight(ctx, session); err != nil {
 			return step.PollResult{}, finalIfNoResponse(err, nodeHasResponded || time.Since(start) < responseTimeout)
 		}
-		nodeHasResponded = true
+		nodeHasResponded, firstHead = true, cmp.Or(firstHead, next.Head)
 		if !session.Common.Resume && next.Away() > 0 {
 			if err := recheckFeasible(ctx, session, *upgrading, next); err != nil {
 				return step.PollResult{}, err
@@ -75,13 +80,29 @@ func AwaitHeight(ctx context.Context, session *step.Session, target Target) (ste
 		if next.Away() > ImminentWithin && session.Common.Resume {
 			return step.PollResult{}, fault.New(fault.Refused, "%s is not near; reconcile starts another run in time", next)
 		}
-		return step.DoneIf(next.Away() <= ImminentWithin, next.describeProgress(previousHead)), nil
+		return next.pollResult(ctx, session, previousHead, next.Head == firstHead && time.Since(start) > firstBlockTimeout)
 	})
 	return step.Result{Message: next.String()}, err
 }
 
-// describeProgress describes the wait, given the chain's height at the previous poll. A halted chain is mentioned, but
-// does not end the wait, because this step holds no lock and so blocks no repair.
+// pollResult ends the wait once the height is imminent. It also ends the wait on a chain that has been halted since the
+// run began, so that the user learns that an upgrade cannot end that halt. An idle chain is not halted.
+func (u Upcoming) pollResult(ctx context.Context, session *step.Session, previousHead int64, isFirstBlockOverdue bool) (step.PollResult, error) {
+	if u.Away() <= ImminentWithin {
+		return step.Done(), nil
+	}
+	if isFirstBlockOverdue {
+		observed, err := session.TakeCensus(ctx, census.Options{DesiredValidators: session.DesiredValidators})
+		if err == nil && observed.IsHalted() { // after an error, the next poll checks again
+			return step.PollResult{}, fault.New(fault.Refused, "the chain is halted at height %d, before upgrade %q; its entry stays in spec.upgrades",
+				observed.Height, u.Name).WithAdvice("find the cause with %s; once the chain produces blocks, %s", remedy.Doctor(), remedy.RunCommandAgain)
+		}
+	}
+	return step.Waiting(u.describeProgress(previousHead)), nil
+}
+
+// describeProgress describes the wait, given the chain's height at the previous poll. A halt that begins during the wait is
+// mentioned, but does not end the wait, because this step holds no lock and so blocks no repair.
 func (u Upcoming) describeProgress(previousHead int64) string {
 	if u.Head != previousHead || u.Head == 0 || u.Interval > heightPollInterval/2 {
 		return u.String()
