@@ -48,9 +48,23 @@ func signerKindsToRecord(
 			// Omitted: the pod may still sign with a private key that was removed from the Secret.
 		case noRunCompleted || !chain.Status(entry.State).IsEligible() || control.Disabled("only-handover-changes-signer"):
 			usesRemoteSigner[ordinal] = validatorKeys.HasRemoteSigner
+		case validatorKeys.HasRemoteSigner && hasUnrecordedSigner(ctx, s, *entry, workloads.ByOrdinal[ordinal].Pod):
+			usesRemoteSigner[ordinal] = true
 		}
 	}
 	return usesRemoteSigner
+}
+
+// hasUnrecordedSigner reports whether a validator signs without a key in its pod, on a network that has had only rolls and
+// upgrades. Reconcile runs those two operations without this step, so none of them may have recorded the signers.
+func hasUnrecordedSigner(ctx context.Context, s *step.Session, entry v1alpha1.RosterEntry, pod *corev1.Pod) bool {
+	hasRecordedSigners := func(op v1alpha1.Operation) bool {
+		return op.Phase == v1alpha1.OperationSucceeded && !operation.Get(op.Type).IsResumable
+	}
+	if entry.RemoteSigner || roster.HasAcceptedPlan(s.Network) || slices.ContainsFunc(network.OperationsNewestFirst(s.Network), hasRecordedSigners) {
+		return false
+	}
+	return entry.Signing && workload.IsReady(pod) && !podMayHoldKey(ctx, s, int(entry.Ordinal), pod)
 }
 
 // isFirstRun reports whether no run has completed on the network. In that case status.roster was written by the
@@ -61,7 +75,7 @@ func isFirstRun(vnet *v1alpha1.ValidatorNetwork) bool {
 }
 
 // podMayHoldKey reports whether a pod may still use the private key that its Secret no longer has. It is meant for a
-// network on which no run has completed.
+// network whose signers may not be recorded yet.
 //
 // The pod's own report of its key decides, if there is one. Without a report, the Secret is trusted the first time that
 // any run checks the keys. After that, the pod is assumed to hold the key unless it is configured for a remote signer.
