@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 )
 
@@ -95,4 +96,20 @@ func TestWithoutANextBlockTheWeakerAppHashHasDiverged(t *testing.T) {
 	require.Equal(t, "AA", competingAppHash(a, inspected, map[int]int64{0: 2, 1: 1, 2: 9}))
 	require.Equal(t, "AA", competingAppHash(b, inspected, map[int]int64{0: 2, 1: 1, 2: 9}))
 	require.Equal(t, "BB", competingAppHash(a, inspected, map[int]int64{0: 1, 1: 1}), "a tie")
+}
+
+func TestANodeThatHasStartedWithoutItsKey(t *testing.T) {
+	t.Parallel()
+	vnet := &v1alpha1.ValidatorNetwork{}
+	vnet.Status.LastOperation = &v1alpha1.Operation{Type: "scale-up", Phase: v1alpha1.OperationSucceeded}
+	keyless := nodeReport{starting: true, log: `{"msg":"node prepared","remoteSigner":true}`}
+	entry := v1alpha1.RosterEntry{Address: "A", State: "Bonded", Power: 100}
+	withSigner, inHandover := entry, entry
+	withSigner.RemoteSigner, inHandover.Transition = true, &v1alpha1.Transition{Kind: v1alpha1.TransitionHandover}
+
+	require.True(t, keyless.hasStartedWithoutKey(vnet, entry))
+	require.False(t, nodeReport{starting: true, log: `{"remoteSigner":false}`}.hasStartedWithoutKey(vnet, entry), "the node has the key")
+	require.False(t, keyless.hasStartedWithoutKey(vnet, withSigner), "a remote signer has the key")
+	require.False(t, keyless.hasStartedWithoutKey(vnet, inHandover), "the key was removed on purpose")
+	require.False(t, keyless.hasStartedWithoutKey(&v1alpha1.ValidatorNetwork{}, entry), "the roster may lack the remote signer")
 }

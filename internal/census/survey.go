@@ -16,6 +16,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/transition"
 )
 
 // This file collects the data from which a chain halt is diagnosed: the pod, RPC status, app hash and log of each
@@ -36,7 +37,7 @@ type nodeReport struct {
 	starting           bool                 // its process runs and shows no sign of failing, but does not answer RPC yet
 	hasPreResetData    bool                 // its data is from before a chain reset
 	keyRemoved         bool                 // an unfinished move to another signer has removed its key
-	wrongKey           string               // why its Secret keeps it from signing
+	wrongKey           string               // why it lacks its staked key
 	log                string               // the tail of the log, and the last termination message
 }
 
@@ -125,6 +126,9 @@ func (col *Collector) surveyNodes(ctx context.Context) (*survey, error) {
 			logTail, _ = workload.LogTail(ctx, col.Clients, report.pod)
 		}
 		report.readLogs(logTail, time.Now())
+		if report.wrongKey == "" && !nodeStates.Layout.SharesSigner(o) && report.hasStartedWithoutKey(col.Network, recorded[o]) {
+			report.wrongKey = "its node has started without the private key, and needs a restart to load it"
+		}
 		return report
 	})
 	return &survey{nodeStates: nodeStates, ordinals: ordinals, reports: reports, total: total, leftoversAhead: ahead}, nil
@@ -137,6 +141,14 @@ func (r nodeReport) mayRunKey(address string) bool {
 		return r.node.MayUseKey(address)
 	}
 	return workload.IsReady(r.pod)
+}
+
+// hasStartedWithoutKey reports whether a node waits for a remote signer that its validator does not have. The node keeps
+// waiting after a user has restored the private key in the Secret.
+func (r nodeReport) hasStartedWithoutKey(vnet *v1alpha1.ValidatorNetwork, entry v1alpha1.RosterEntry) bool {
+	awaitsSigner, _ := nodelog.KeyReport(r.log)
+	needsPrivateKey := dependsOnSecret(entry) && !entry.RemoteSigner && !transition.TraitsOf(entry.Transition).ChangesKey
+	return r.starting && awaitsSigner && needsPrivateKey && remoteSignersAreRecorded(vnet)
 }
 
 // startMargin separates a slow start from a crash loop. A restarted container counts as starting once it has run for

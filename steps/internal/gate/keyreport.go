@@ -2,12 +2,11 @@ package gate
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
 	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -53,19 +52,13 @@ func ReadKeyState(ctx context.Context, session *step.Session, pod *corev1.Pod) K
 		session.Log.Warn("the key that the pod has loaded is not checked", "pod", pod.Name, "error", err)
 		return KeyUnreported
 	}
-	for line := range strings.Lines(log) {
-		var report struct {
-			RemoteSigner *bool `json:"remoteSigner"`
-		}
-		switch {
-		case json.Unmarshal([]byte(line), &report) != nil || report.RemoteSigner == nil:
-		case *report.RemoteSigner:
-			return KeyNotLoaded
-		default:
-			return KeyLoaded
-		}
-	}
-	if err == nil && workload.IsReady(pod) {
+	usesRemoteSigner, found := nodelog.KeyReport(log)
+	switch {
+	case usesRemoteSigner:
+		return KeyNotLoaded
+	case found:
+		return KeyLoaded
+	case err == nil && workload.IsReady(pod):
 		return KeyReportLost
 	}
 	return KeyUnknown
