@@ -62,6 +62,7 @@ type prover struct {
 	options             ProofOptions
 	starts              *gate.StartTracker
 	haltMonitor         haltMonitor
+	lastPods            map[int]*corev1.Pod // the pods at the last poll, by ordinal
 }
 
 // Prove waits until the validators' new pods sign. It returns the validators that are proven, those that are not,
@@ -84,7 +85,15 @@ func (r *Runner) Prove(ctx context.Context, ordinals roster.Ordinals, options Pr
 	case err == nil:
 		return p.allNodes, nil, p.rejectedSettingsErr
 	}
-	return p.allNodes.Without(p.unprovenNodes), p.unprovenNodes, r.session.AddRemoteSignerAdvice(err, p.unprovenNodes)
+	return p.allNodes.Without(p.unprovenNodes), p.unprovenNodes, r.session.AddRemoteSignerAdvice(err, p.startedNodes())
+}
+
+// startedNodes returns the unproven nodes whose container has started. The other nodes cannot have failed for lack of a remote signer.
+func (p *prover) startedNodes() roster.Ordinals {
+	return slices.DeleteFunc(slices.Clone(p.unprovenNodes), func(ordinal int) bool {
+		pod := p.lastPods[ordinal]
+		return workload.StartupProblem(pod) != "" && workload.LastExit(pod) == nil
+	})
 }
 
 func (p *prover) poll(ctx context.Context, pulse *step.BlockMonitor, effects *gate.PodActions) (_ step.PollResult, err error) {
@@ -108,7 +117,7 @@ func (p *prover) poll(ctx context.Context, pulse *step.BlockMonitor, effects *ga
 			return step.PollResult{}, err
 		}
 	}
-	effects.StartDelayedPodsOf = units
+	effects.StartDelayedPodsOf, p.lastPods = units, units.Pods()
 	p.noBlocksVisible, p.batchHaltsChain = censusErr != nil || pulse.IsHaltSuspected(), p.isOnlyCauseOfHalt(units, p.unprovenNodes)
 	if podOutcome, err := p.checkPods(ctx, units); err != nil || podOutcome.EndsWait() {
 		return podOutcome, err
