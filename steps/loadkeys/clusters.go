@@ -21,8 +21,8 @@ func checkNoKeyCopies(ctx context.Context, s *step.Session, identities map[int]c
 	if err := checkAgainstRecordedAddresses(s, identities); err != nil {
 		return err
 	}
-	// A resumed run and an upgrade skip the search. Failing them would not remove a copy, but would leave a validator
-	// down or the chain halted.
+	// An upgrade, and a run that only resumes interrupted work, skip the search in the other clusters. Failing them
+	// would not remove a copy, but would leave a validator down or the chain halted.
 	if s.Common.Resume || operation.Get(s.Common.Operation).WaitsForHeight {
 		return nil
 	}
@@ -58,13 +58,13 @@ func checkAgainstRecordedAddresses(s *step.Session, identities map[int]chain.Ide
 }
 
 func duplicateKeyError(layout roster.Layout, firstOrdinal, secondOrdinal int, address string) error {
-	title := func(ordinal int) string {
+	describe := func(ordinal int) string {
 		if layout.IsMultiCluster() {
 			return layout.DisplayName(ordinal) + " in cluster " + layout.Cluster(ordinal)
 		}
 		return layout.DisplayName(ordinal)
 	}
 	return fault.New(fault.Refused, "%s and %s have the same consensus key %s: they would double-sign and be slashed",
-		title(firstOrdinal), title(secondOrdinal), address).
+		describe(firstOrdinal), describe(secondOrdinal), address).
 		WithAdvice("give each validator its own consensus key")
 }

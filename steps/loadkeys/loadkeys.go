@@ -117,8 +117,8 @@ func loadKeys(ctx context.Context, s *step.Session, _ Config) (step.Result, erro
 	return summarize(loaded), nil
 }
 
-// startOtherPods starts the missing pods of the other validators when a scale-up is refused because of one
-// validator's key.
+// startOtherPods starts the missing pods of the other validators if cause shows that a scale-up is refused because of
+// one validator's key. Otherwise it does nothing.
 func startOtherPods(ctx context.Context, s *step.Session, workloads *workload.NodeStates, cause error) {
 	if s.LockHold == nil || !errors.Is(cause, errKeyDiffers) || !operation.Get(s.Common.Operation).OnlyStakes() {
 		return
@@ -175,13 +175,15 @@ func summarize(loaded map[int]keys.Validator) step.Result {
 	return step.Result{Message: msg, Outputs: map[string]string{"validators": strconv.Itoa(len(loaded))}}
 }
 
-// findSuccessors checks the Secrets of validators whose key has moved to another network. Such a Secret may hold any
-// key except the moved key, or no key. It returns the successors: the ordinals whose Secret now belongs to another
-// operator account, and which are therefore new validators.
+// findSuccessors checks the Secrets of validators whose key has moved to another network. It returns the successors:
+// the desired ordinals whose Secret now belongs to another operator account, and which are therefore new validators. A
+// Secret without a usable key is accepted. It is an error if the moved private key is back in the Secret of a validator
+// that is recorded with a remote signer, unless the key is being moved back.
 func findSuccessors(ctx context.Context, s *step.Session) (successors roster.Ordinals, err error) {
 	for _, ordinal := range census.ValidatorsWithMovedKey(s.Network) {
 		loaded, err := s.KeysOrRecorded(ctx, []int{ordinal})
-		if err != nil && !fault.HasCode(err, fault.Config) { // a Config error means that the Secret has no usable key; after any other error, it might hold the moved key
+		// A Config error means that the Secret has no usable key. After any other error, it might hold the moved key.
+		if err != nil && !fault.HasCode(err, fault.Config) {
 			return nil, err
 		}
 		if err != nil || runBringsKeyHere(s, ordinal) {
@@ -196,10 +198,12 @@ func findSuccessors(ctx context.Context, s *step.Session) (successors roster.Ord
 		case isPendingNewKey(entry, id) && entry.Transition.Side == string(step.SideIn):
 			// The key is being moved back to this network, so the Secret may hold it.
 		case entry.RemoteSigner && !loaded[ordinal].HasRemoteSigner && id.Address == entry.Address:
-			return nil, fault.New(fault.Refused, "%s holds consensus key %s again, which was handed over to another network: the next pod of %s would double-sign",
+			return nil, fault.New(fault.Refused,
+				"%s holds consensus key %s again, which was handed over to another network: the next pod of %s would double-sign",
 				loaded[ordinal].Source, id.Address, s.Layout.DisplayName(ordinal)).
 				WithAdvice("%s; to move the validator back: %s",
-					remedy.RemovePrivateKey.WithText("remove the private key from the Secret"), remedy.Handover(s.Layout.Name(ordinal)).WithParameter(operation.ParamSide, "in"))
+					remedy.RemovePrivateKey.WithText("remove the private key from the Secret"),
+					remedy.Handover(s.Layout.Name(ordinal)).WithParameter(operation.ParamSide, "in"))
 		case id.Operator != entry.Operator && s.DesiredValidators.Has(ordinal):
 			successors = append(successors, ordinal)
 		}
@@ -231,12 +235,14 @@ func runBringsKeyHere(s *step.Session, ordinal int) bool {
 // or whose key has moved to another network, needs no Secret.
 func readKeys(ctx context.Context, s *step.Session, workloads *workload.NodeStates, successors roster.Ordinals) (map[int]keys.Validator, error) {
 	toRead := s.DesiredValidators
-	if workloads.SharedStatefulSet != nil { // a shared StatefulSet; workloads per validator may include spare chain nodes, which need no keys yet
+	// In a shared StatefulSet, also read the keys of the validators that it runs. Separate workloads are not added,
+	// because they may include spare chain nodes, which need no keys yet.
+	if workloads.SharedStatefulSet != nil {
 		toRead = toRead.Union(workloads.ExpectedValidators())
 	}
 	for _, entry := range s.Network.Status.Roster {
-		// A validator that is recorded as unstaked but has voting power was looked up with a wrong operator key, so its
-		// keys are read again.
+		// If a validator is recorded as unstaked but has voting power, its state was looked up with a wrong operator
+		// key. Its keys are therefore read again.
 		state := chain.Status(entry.State)
 		if state != chain.Unstaking && (state != chain.Unstaked || entry.Power > 0) {
 			toRead = toRead.Union(roster.Ordinals{int(entry.Ordinal)})
@@ -351,12 +357,13 @@ func deriveIdentities(adapter chain.Adapter, layout roster.Layout, loaded map[in
 }
 
 // isRotated reports whether the chain has replaced the recorded consensus key with the key in the Secret. It refuses
-// any other key in the Secret, unless the recorded key has no stake.
+// any other key in the Secret, unless the validator has no stake or this run is about to register that key.
 func isRotated(ctx context.Context, s *step.Session, ordinal int, entry *v1alpha1.RosterEntry, id chain.Identity) (bool, error) {
 	recorded := chain.Identity{Operator: entry.Operator, Address: entry.Address}
 	onChain, err := s.Adapter.Record(ctx, recorded)
-	// A chain far below the recorded height may have been reset. But if the queried chain node still has the recorded
-	// key, that node may only be lagging, so a reset is not reported.
+	// If the chain is far below the height in the status, it may have been reset to a new genesis. But if the queried
+	// chain node still shows the validator as staked with the recorded key, that node may only be lagging, so no reset
+	// is reported.
 	unchanged := onChain.Status.IsEligible() && onChain.Address == entry.Address
 	farBehind := onChain.Height > 0 && s.Network.Status.Height > onChain.Height+census.MaxRecordedHeightLead
 	switch {

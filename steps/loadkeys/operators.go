@@ -21,6 +21,7 @@ import (
 // the chain. For each validator that sends a transaction in this run, it also loads the separately stored operator key.
 // If the chain does not respond, it only logs a warning, and the later steps do this work.
 func findOperators(ctx context.Context, s *step.Session, loaded map[int]keys.Validator) error {
+	// OperatorEntry is the name of the operator key's entry in a Secret. It is empty if the chain needs no such key.
 	if adapters.OperatorEntry(s.Network.Spec) == "" {
 		return nil
 	}
@@ -28,7 +29,8 @@ func findOperators(ctx context.Context, s *step.Session, loaded map[int]keys.Val
 	for _, ordinal := range slices.Sorted(maps.Keys(loaded)) {
 		validatorKeys, entry := loaded[ordinal], network.RosterEntryOf(s.Network, ordinal)
 		// The chain need not be queried if the operator address is recorded and the validator sends no transaction. The
-		// recorded state may not show a recent jailing yet, so the state Jailed is considered too.
+		// validator may have been jailed since its state was recorded, so it must also need no transaction if it is
+		// jailed.
 		addressRecorded := validatorKeys.OperatorAddress != "" && entry != nil && entry.State != "Unknown"
 		needsNoQuery := addressRecorded && !sendsTransaction(s, ordinal, chain.Status(entry.State)) && !sendsTransaction(s, ordinal, chain.Jailed)
 		// Also skip a validator whose identity came from status.roster because its Secret could not be read. Such a

@@ -30,7 +30,7 @@ import (
 func signerKindsToRecord(
 	ctx context.Context, s *step.Session, workloads *workload.NodeStates, loaded map[int]keys.Validator, successors roster.Ordinals,
 ) map[int]bool {
-	usesRemoteSigner, noRunCompleted := map[int]bool{}, isFirstRun(s.Network)
+	usesRemoteSigner, firstRun := map[int]bool{}, isFirstRun(s.Network)
 	for ordinal, validatorKeys := range loaded {
 		entry := network.RosterEntryOf(s.Network, ordinal)
 		runChangesItsKey := operation.Get(s.Common.Operation).ChangesKey && slices.Contains(s.Common.Names, s.Layout.Name(ordinal))
@@ -43,10 +43,10 @@ func signerKindsToRecord(
 		// Omitted: this run changes the validator's key, and records the signer when it does.
 		case validatorKeys.HasRemoteSigner && entry.LeftHeight > 0 && workload.IsReady(workloads.ByOrdinal[ordinal].Pod):
 		// Omitted: the validator has left the set, but its pod still has the private key. A rolling restart records the change.
-		case noRunCompleted && validatorKeys.HasRemoteSigner && !entry.RemoteSigner && entry.Power > 0 &&
+		case firstRun && validatorKeys.HasRemoteSigner && !entry.RemoteSigner && entry.Power > 0 &&
 			podMayHoldKey(ctx, s, ordinal, workloads.ByOrdinal[ordinal].Pod):
 			// Omitted: the pod may still sign with a private key that was removed from the Secret.
-		case noRunCompleted || !chain.Status(entry.State).IsEligible() || control.Disabled("only-handover-changes-signer"):
+		case firstRun || !chain.Status(entry.State).IsEligible() || control.Disabled("only-handover-changes-signer"):
 			usesRemoteSigner[ordinal] = validatorKeys.HasRemoteSigner
 		case validatorKeys.HasRemoteSigner && hasUnrecordedSigner(ctx, s, *entry, workloads.ByOrdinal[ordinal].Pod):
 			usesRemoteSigner[ordinal] = true
@@ -67,8 +67,8 @@ func hasUnrecordedSigner(ctx context.Context, s *step.Session, entry v1alpha1.Ro
 	return entry.Signing && workload.IsReady(pod) && !podMayHoldKey(ctx, s, int(entry.Ordinal), pod)
 }
 
-// isFirstRun reports whether no run has completed on the network. In that case status.roster was written by the
-// reconcile step, which does not record the signers.
+// isFirstRun reports whether no run (execution of an operation) has succeeded on the network or had its plan accepted.
+// In that case status.roster was written by the reconcile step, which does not record the signers.
 func isFirstRun(vnet *v1alpha1.ValidatorNetwork) bool {
 	return !roster.HasAcceptedPlan(vnet) &&
 		!slices.ContainsFunc(network.OperationsNewestFirst(vnet), func(op v1alpha1.Operation) bool { return op.Phase == v1alpha1.OperationSucceeded })
@@ -77,8 +77,9 @@ func isFirstRun(vnet *v1alpha1.ValidatorNetwork) bool {
 // podMayHoldKey reports whether a pod may still use the private key that its Secret no longer has. It is meant for a
 // network whose signers may not be recorded yet.
 //
-// The pod's own report of its key decides, if there is one. Without a report, the Secret is trusted the first time that
-// any run checks the keys. After that, the pod is assumed to hold the key unless it is configured for a remote signer.
+// If the pod has logged whether it has loaded a private key, that log decides. Otherwise the Secret is trusted the
+// first time that any run checks the keys. After that, the pod is assumed to hold the key unless it is configured for a
+// remote signer.
 func podMayHoldKey(ctx context.Context, s *step.Session, ordinal int, pod *corev1.Pod) bool {
 	if pod == nil || s.Layout.SharesSigner(ordinal) {
 		return false

@@ -85,7 +85,7 @@ func makeGenesis(ctx context.Context, s *step.Session, cfg Config) (step.Result,
 		}
 		return err
 	})
-	if fault.HasCode(err, fault.Config) { // the CRDs may be installed after the manifest
+	if fault.HasCode(err, fault.Config) { // let the Job retry, because the CRDs may be installed after the manifest
 		err = fault.New(fault.Transient, "%w", err)
 	}
 	if err != nil {
@@ -159,8 +159,9 @@ func (m genesisMaker) startValidators(ctx context.Context, layout roster.Layout,
 
 // startStatefulSet scales the StatefulSet that contains the ordinal to replicas, unless it was started before.
 //
-// It first scales to zero, to remove the pod that has been waiting for the genesis. Kubernetes discards a pod template
-// that never ran, such as a template with a wrong image, only when the StatefulSet has no pod.
+// The function first scales to zero, to remove the pod that has been waiting for the genesis. If the pod template was
+// corrected meanwhile, for example because of a wrong image, Kubernetes gives up the revision that never ran only when
+// the StatefulSet has no pod.
 func (m genesisMaker) startStatefulSet(ctx context.Context, layout roster.Layout, ordinal, replicas int) (started int, err error) {
 	const scaleDownTimeout = time.Minute
 	clients := m.session.Clients
@@ -203,8 +204,11 @@ func (m genesisMaker) startStatefulSet(ctx context.Context, layout roster.Layout
 // read. It does not need the network's lock, because no operation runs on a network that has not started.
 func setReplicas(ctx context.Context, clients *kube.Clients, set *appsv1.StatefulSet, replicas int) error {
 	patch, err := json.Marshal(map[string]any{
-		"metadata": map[string]any{"resourceVersion": set.ResourceVersion, "annotations": map[string]string{workload.LastReplicasAnnotation: strconv.Itoa(replicas)}},
-		"spec":     map[string]any{"replicas": replicas},
+		"metadata": map[string]any{
+			"resourceVersion": set.ResourceVersion,
+			"annotations":     map[string]string{workload.LastReplicasAnnotation: strconv.Itoa(replicas)},
+		},
+		"spec": map[string]any{"replicas": replicas},
 	})
 	if err != nil {
 		return err

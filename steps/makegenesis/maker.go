@@ -88,7 +88,8 @@ func (m genesisMaker) createGenesis(ctx context.Context) (*storedGenesis, error)
 		return nil, err
 	}
 	params := genesis.Network{
-		Chain: adapter, Denom: adapter.Denom(), StakedCount: int(vnet.Spec.Validators), Stake: m.config.Stake, Fee: m.config.Fee, VotingPeriod: m.config.VotingPeriod,
+		Chain: adapter, Denom: adapter.Denom(), StakedCount: int(vnet.Spec.Validators), Stake: m.config.Stake, Fee: m.config.Fee,
+		VotingPeriod: m.config.VotingPeriod,
 	}
 	if params.Stake == "" {
 		params.Stake = vnet.Spec.Stake.Amount
@@ -162,7 +163,8 @@ func (m genesisMaker) createGenesis(ctx context.Context) (*storedGenesis, error)
 	return &storedGenesis{Summary: *summary}, kube.WrapAPIError(err, "create", "configmaps", ns, configMapName)
 }
 
-// generateGenesisFile generates the genesis file of a new chain. It returns nothing for an existing chain.
+// generateGenesisFile generates the genesis file of a new chain. It returns nothing if only keys are generated, to join
+// an existing chain.
 func (m genesisMaker) generateGenesisFile(defaultGenesis []byte, params genesis.Network) (genesisJSON []byte, ignoredModules []string, err error) {
 	if m.config.KeysOnly {
 		return nil, nil, nil
@@ -187,8 +189,9 @@ func (m genesisMaker) ensureKeySecret(ctx context.Context, adapter *cosmos.Adapt
 		return nil, err
 	}
 	secret := Secret(name, m.session.Network.Name, validator.Node, content)
-	// If each validator has its own StatefulSet, only one pod mounts the Secret. No other pod can then make a kubelet
-	// keep a stale copy, so the Secret can be immutable.
+	// A kubelet keeps its cached copy of an immutable Secret while any of its pods references the name, even if the
+	// Secret is recreated. If each validator has its own StatefulSet, only one pod mounts the Secret, so a restart of
+	// that pod drops the copy. The Secret can then be immutable.
 	if roster.LayoutOf(m.session.Network).HasNamedValidators() {
 		secret.Immutable = ptr.To(true)
 	}

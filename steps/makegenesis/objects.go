@@ -24,8 +24,9 @@ const configMapName = genesis.ConfigMapName
 // maxUncompressedSize is the size in bytes above which the genesis is compressed, because a ConfigMap holds only 1 MiB.
 const maxUncompressedSize = 900_000
 
-// Secret returns a Secret with a validator's keys. The Secret is mutable on purpose. A kubelet keeps its cached copy of
-// an immutable Secret, even of a deleted and recreated one, while any pod on its Kubernetes node references the name.
+// Secret returns a Secret with a validator's keys. The Secret is mutable on purpose: a kubelet keeps its cached copy of
+// an immutable Secret while any pod on its Kubernetes node references the name. A restarted pod could then get the old
+// key, even after the Secret was deleted and recreated.
 func Secret(name, networkName string, validator genesis.Node, content map[string][]byte) *corev1.Secret {
 	secret := &corev1.Secret{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "Secret"},
@@ -34,7 +35,8 @@ func Secret(name, networkName string, validator genesis.Node, content map[string
 		Data:       content,
 	}
 	secret.Annotations = map[string]string{
-		"rollcall.dev/operator-address": validator.Operator, "rollcall.dev/consensus-address": validator.ConsensusAddress, "rollcall.dev/node-id": validator.NodeID,
+		"rollcall.dev/operator-address": validator.Operator, "rollcall.dev/consensus-address": validator.ConsensusAddress,
+		"rollcall.dev/node-id": validator.NodeID,
 	}
 	return secret
 }
@@ -78,8 +80,8 @@ func ConfigMap(networkName string, hostOf func(genesis.Node) string, summary *ge
 	return object, nil
 }
 
-// objectMeta omits app.kubernetes.io/part-of, so that uninstalling Rollcall by that label keeps
-// the keys and the genesis.
+// objectMeta returns the metadata of a generated object. It omits the label app.kubernetes.io/part-of, so that
+// uninstalling Rollcall by that label keeps the keys and the genesis.
 func objectMeta(name, networkName, component string) metav1.ObjectMeta {
 	return metav1.ObjectMeta{Name: name, Labels: map[string]string{"app.kubernetes.io/component": component, "rollcall.dev/network": networkName}}
 }

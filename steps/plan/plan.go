@@ -78,8 +78,8 @@ func dispatch(ctx context.Context, s *step.Session, cfg Config) (step.Result, er
 }
 
 // finishPendingThen returns a planner that first finishes the restarts and key changes that earlier runs have left, and
-// then calls next. If the run was started only to resume such a restart, there is nothing to plan, and next is not
-// called.
+// then calls next. If the run was started only to resume an operation that restarts pods, there is nothing to plan, and
+// next is not called.
 func finishPendingThen(next planner) planner {
 	return func(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
 		if s.Common.Resume && operation.Get(s.Common.Operation).Restarts {
@@ -125,8 +125,8 @@ func planRecovery(ctx context.Context, s *step.Session, cfg Config) (step.Result
 }
 
 // MayArrive checks a validator whose key is about to move here from another network. Its chain node in this network
-// still runs with a temporary consensus key, which id holds. MayArrive returns an error unless the chain's record shows
-// that the operator account is staked under a different consensus key.
+// still runs with a temporary consensus key, which id holds. On a chain with staking, MayArrive returns an error unless
+// the chain's record shows that the operator account is staked under a different consensus key.
 func MayArrive(s *step.Session, ordinal int, id chain.Identity, record chain.StakingRecord) error {
 	return handover.MayArrive(s, ordinal, id, record)
 }

@@ -17,7 +17,7 @@ import (
 )
 
 // extensionDelay is how long the step runs before it extends its Job's deadline. A reconciliation that finds nothing to
-// repair ends sooner, and so writes nothing to the API server.
+// repair usually ends sooner, and so need not patch the Job.
 const extensionDelay = 10 * time.Second
 
 // extendDeadline raises activeDeadlineSeconds of the step's own Job in the background, unless stop is called within

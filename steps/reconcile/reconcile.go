@@ -87,6 +87,6 @@ const (
 	AsWanted = reconciler.InDesiredState // the network has its desired state
 	Busy     = reconciler.RunInProgress  // another run is in progress
 	Reported = reconciler.DriftReported  // there is drift, but no repair is allowed or needed
-	Repaired = reconciler.Repaired
-	Failed   = reconciler.RepairFailed
+	Repaired = reconciler.Repaired       // a repair has succeeded
+	Failed   = reconciler.RepairFailed   // a repair has failed
 )

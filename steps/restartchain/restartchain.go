@@ -25,7 +25,8 @@ type Config struct {
 }
 
 // Step is the restart-chain command.
-var Step = step.New("restart-chain", "restart all validators of a halted chain together, and verify new blocks", run, step.RequiresLock("no validator is restarted"))
+var Step = step.New("restart-chain", "restart all validators of a halted chain together, and verify new blocks", run,
+	step.RequiresLock("no validator is restarted"))
 
 func run(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
 	return recovery.Run(ctx, s, cfg.Patience)

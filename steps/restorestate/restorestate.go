@@ -66,7 +66,7 @@ func Restore(ctx context.Context, s *step.Session, cfg Config, out io.Writer, co
 	}
 	s.UseStore(network.Open(s.Clients, name))
 	s.Common.Operation = operationName
-	s.MinToken = doc.HighestToken() // the lock's fencing token must not fall below the token in the backup
+	s.MinToken = doc.HighestToken() // the lock's fencing token rises with each acquisition, and must not fall below the backup's
 	existing, err := readExisting(ctx, s, doc)
 	if err != nil {
 		return step.Result{}, err
@@ -232,7 +232,7 @@ func applyRestore(
 	op := s.OperationRecord(desiredCount, heldLock.Token())
 	var targetErr error
 	vnet, err := s.Store.Replace(ctx, heldLock.Token(), func(vnet *v1alpha1.ValidatorNetwork) bool {
-		// Record the validator count that an applied manifest has set, before the spec is overwritten.
+		// Before the spec is overwritten, record in the status which validator count the user's manifest has set.
 		network.RecordManifestCounts(vnet)
 		restored, err := doc.RestoredNetwork(vnet)
 		targetErr = err

@@ -44,13 +44,14 @@ var requiresLock = step.RequiresLock("no validator is restarted")
 // Step is the roll command.
 var Step = step.New("roll", summary, run, requiresLock)
 
-// restarter replaces the pods of a plan.
+// restarter replaces the pods that a recorded plan lists, by the rules of one operation.
 type restarter func(context.Context, *step.Session, Config, *restart.Runner, plan.Plan) (step.Result, error)
 
 // restarters has an entry for each operation that includes this step.
 var restarters = map[string]restarter{
 	operation.Roll: func(ctx context.Context, s *step.Session, cfg Config, runner *restart.Runner, recorded plan.Plan) (step.Result, error) {
-		return roll.Run(ctx, s, runner, *recorded.RollingRestart.WithCurrentOrdinals(s.Layout), roll.Limits{AtOnce: cfg.AtOnce, UnavailableWait: cfg.SettleTimeout})
+		return roll.Run(ctx, s, runner, *recorded.RollingRestart.WithCurrentOrdinals(s.Layout),
+			roll.Limits{AtOnce: cfg.AtOnce, UnavailableWait: cfg.SettleTimeout})
 	},
 	operation.Upgrade: func(ctx context.Context, s *step.Session, cfg Config, runner *restart.Runner, recorded plan.Plan) (step.Result, error) {
 		return upgrade.Run(ctx, s, runner, handover.New(s, runner), recorded.RollingRestart.Upgrade.Upgrade, cfg.SettleTimeout)

@@ -83,8 +83,9 @@ func Operate(ctx context.Context, s *step.Session, decision Decision) (step.Resu
 // keeps removing the setting.
 const maxHaltHeightRestarts = 3
 
-// runOperation runs the steps in order. It starts over whenever the chain postpones an upgrade, and after the rolling
-// restart that sets an upgrade's halt height.
+// runOperation runs the steps in order. An upgrade starts over in two cases. If its halt height is not set on the nodes
+// yet, a rolling restart sets it first. And if the chain postpones the upgrade, the steps run again to wait for the new
+// height, unless the run only resumes interrupted work.
 func runOperation(ctx context.Context, session *step.Session, steps []step.Step) (step.Result, error) {
 	if session.Common.Resume {
 		// A resumed run, which only finishes the work of an interrupted run, skips load-keys. Otherwise a problem with
@@ -112,7 +113,8 @@ func runOperation(ctx context.Context, session *step.Session, steps []step.Step)
 	}
 }
 
-// runSteps runs each step once, and combines their results. If a step after the first fails, it releases the lock.
+// runSteps runs each step once, and combines their results. The first step of an operation acquires the lock, so
+// runSteps releases the lock if a later step fails.
 func runSteps(ctx context.Context, session *step.Session, steps []step.Step) (combined step.Result, err error) {
 	combined.Outputs = map[string]string{}
 	for i, current := range steps {

@@ -47,9 +47,12 @@ func save(ctx context.Context, s *step.Session, _ Config) (step.Result, error) {
 		msg = fmt.Sprintf("%s done at height %d: %d bonded, %d signing", subject, observed.Height, vnet.Status.Bonded, vnet.Status.Signing)
 		network.CompleteOperation(vnet, s.Common.RunUID, s.Step, msg, s.Now())
 		if s.Common.Repair || s.Common.Resume {
+			// CompleteOperation has cleared the condition Stalled. Set it again if the earlier failure persists.
 			network.RestoreStalledCondition(vnet)
 		}
 		if s.Common.Repair {
+			// Count even a successful repair as an attempt, because only the next reconciliation shows whether it has
+			// helped.
 			network.CountSuccess(vnet, s.Now())
 		}
 		return true

@@ -93,22 +93,26 @@ func summarize(stakedCount, txCount int) step.Result {
 	return step.Result{Message: msg, Outputs: map[string]string{"transactions": strconv.Itoa(txCount)}}
 }
 
-// joinBlocks is how many blocks a batch takes to join the set and sign. Waiting longer than that to fill a batch
-// costs more than sending another batch.
+// joinBlocks is how many blocks a batch takes to join the set and sign. It also limits the wait for more nodes to fill
+// a batch, because after that time, sending a second batch would have been faster.
 const joinBlocks = 4
 
 // stakingQueue holds the validators to be staked, and forms batches as their nodes become synced.
 type stakingQueue struct {
 	network       *v1alpha1.ValidatorNetwork
 	desired       roster.Ordinals
-	powerPerStake int64 // the voting power that spec.stake.amount gives a validator
-	survivalCheck survivalCheck
+	powerPerStake int64         // the voting power that spec.stake.amount gives a validator
+	survivalCheck survivalCheck // checks that the chain would survive the loss that spec.safety.survive names
 
-	skipped            map[int]error           // why validators were skipped, by ordinal
-	syncedOnce         []int                   // ordinals whose nodes have been synced at some point; a batch waits if such a node falls behind again
-	starting           []int                   // ordinals whose nodes had not synced yet at the last call of pickBatch
-	displaceable       chain.DisplacementCheck // which validators the last picked batch may push out of a full active set
-	partialBatchHeight int64                   // the height since which some validators, but too few for a full batch, have been ready; otherwise 0
+	skipped map[int]error // why validators were skipped, by ordinal
+	// syncedOnce lists the validators whose nodes have been synced at some point. If such a node falls behind again,
+	// the next batch waits for it.
+	syncedOnce   []int
+	starting     []int                   // ordinals whose nodes had not synced yet at the last call of pickBatch
+	displaceable chain.DisplacementCheck // which validators the last picked batch may push out of a full active set
+	// partialBatchHeight is the height at which the queue began to wait for more synced nodes, because too few were
+	// synced to fill a batch. It is 0 before that, and is reset while the batch waits for another reason.
+	partialBatchHeight int64
 }
 
 // skipErrors returns the reasons why validators were skipped, or nil if none was.
@@ -145,8 +149,8 @@ func (q *stakingQueue) skipIfUnsent(ordinal int, err error) bool {
 }
 
 // sendBatch sends a batch's transactions. A validator that cannot be staked is skipped, and the others continue.
-func (q *stakingQueue) sendBatch(ctx context.Context, s *step.Session, batch []census.Validator, change staking.BatchAction) (txCount int, err error) {
-	txCount, failed, err := staking.SendBatch(ctx, s, batch, change)
+func (q *stakingQueue) sendBatch(ctx context.Context, s *step.Session, batch []census.Validator, action staking.BatchAction) (txCount int, err error) {
+	txCount, failed, err := staking.SendBatch(ctx, s, batch, action)
 	for ordinal, cause := range failed {
 		if q.skipIfUnsent(ordinal, cause) {
 			s.Log.Warn("skipping a validator that cannot be staked", "validator", s.LogID(ordinal), "error", cause, step.AlsoReturnedAttr)
@@ -156,7 +160,7 @@ func (q *stakingQueue) sendBatch(ctx context.Context, s *step.Session, batch []c
 	return txCount, errors.Join(fault.JoinByOrdinal(failed), err)
 }
 
-// unsentError is a reason why a validator cannot be staked that was found before any transaction was sent.
+// unsentError reports that a validator cannot be staked, and that this was found before its transaction was sent.
 type unsentError struct{ error }
 
 func (u unsentError) Unwrap() error { return u.error }
@@ -166,7 +170,7 @@ func (u unsentError) Unwrap() error { return u.error }
 func (q *stakingQueue) pickBatch(observed *census.Census) (staking.BatchChoice, error) {
 	q.starting = nil
 	var ready, lagging, starting []census.Validator
-	var waitsForFullBatch []string
+	var startingNodeWaits []string
 	// waits describes, for the user, everything that must happen before the next batch is sent.
 	waits := slices.Concat(unsettledChanges(observed), q.checkSurvival(observed))
 	joining, err := q.eligibleJoiners(observed)
@@ -183,11 +187,14 @@ func (q *stakingQueue) pickBatch(observed *census.Census) (staking.BatchChoice, 
 		default:
 			starting = append(starting, validator)
 			q.starting = append(q.starting, validator.Ordinal)
-			waitsForFullBatch = append(waitsForFullBatch, fmt.Sprintf("%s to be staked with the others: the node %s", observed.DisplayName(validator.Ordinal), reason))
+			startingNodeWaits = append(startingNodeWaits,
+				fmt.Sprintf("%s to be staked with the others: the node %s", observed.DisplayName(validator.Ordinal), reason))
 		}
 	}
+	// Check the validators that are about to enter or leave the set.
 	for _, validator := range plan.SettlingValidators(observed) {
-		// An unbonding validator still signs, but leaves the set within two blocks and must then be staked again.
+		// If a desired validator has begun to unbond, it still signs, but leaves the set within two blocks. Wait for
+		// that, because it must then be staked again.
 		if q.desired.Has(validator.Ordinal) && validator.StakingRecord.Status == chain.Unstaking && !control.Disabled("stake-after-leaving") {
 			return staking.BatchChoice{Remaining: []census.Validator{validator}, WaitReason: fault.JoinClauses(waits)}, nil
 		}
@@ -210,7 +217,7 @@ func (q *stakingQueue) pickBatch(observed *census.Census) (staking.BatchChoice, 
 			q.partialBatchHeight = observed.Height
 		}
 		if observed.Height < q.partialBatchHeight+joinBlocks {
-			waits = waitsForFullBatch
+			waits = startingNodeWaits
 		}
 	}
 	next := staking.BatchChoice{Remaining: remaining, BatchSize: min(maxBatchSize, len(ready)), WaitReason: fault.JoinClauses(waits)}

@@ -10,14 +10,15 @@ import (
 // keeps its quorum after the loss of one Kubernetes node, zone or cluster. The check is made just before staking. The
 // earlier plan step cannot make it, because the new pods are not scheduled yet at that time.
 type survivalCheck struct {
-	operation       string // the name of the running operation
-	checked         bool
+	operation       string          // the name of the running operation
+	checked         bool            // the check has been made
 	violation       error           // why the new validators would violate spec.safety.survive; nil if they would not
 	blockedOrdinals roster.Ordinals // the new validators that must not be staked because of the violation
 }
 
-// checkSurvival checks all new validators together, once, before the first of them is staked. The check needs all of
-// their pods to be scheduled. Until then, the function returns a description of each pod that it waits for.
+// checkSurvival checks spec.safety.survive for all new validators together, once, before the first of them is staked.
+// The check needs all of their pods to be scheduled. Until then, the function returns a description of each pod that it
+// waits for.
 func (q *stakingQueue) checkSurvival(observed *census.Census) (waits []string) {
 	change := plan.SetChange{Network: q.network, Census: observed, Operation: q.survivalCheck.operation, Desired: q.desired, StakePower: q.powerPerStake}
 	if q.survivalCheck.checked || !change.IsSubjectToRule() { // already checked, or the check does not apply to this change

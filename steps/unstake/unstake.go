@@ -49,7 +49,8 @@ func unstake(ctx context.Context, s *step.Session, cfg Config) (step.Result, err
 		if err := plan.CheckDelegationsProtected(s.Network, observed, s.DesiredValidators, cfg.AbandonDelegations); err != nil {
 			return staking.BatchChoice{}, err
 		}
-		// Find out which waiting validators would take the free places in a full active set.
+		// If the active set is full, find out which staked validators outside the set would take the places that become
+		// free.
 		if err := s.ReadWaitingValidators(ctx, observed, plan.LeavingValidators(observed, s.DesiredValidators)); err != nil {
 			return staking.BatchChoice{}, err
 		}
@@ -110,7 +111,8 @@ func pickBatch(
 		case withdrawnAt == 0:
 			// The stake has not been withdrawn yet.
 		case observed.Height < withdrawnAt+withdrawalDelay:
-			return staking.BatchChoice{Remaining: leaving, WaitReason: fmt.Sprintf("the chain to show that %s has left", observed.DisplayName(validator.Ordinal))}, nil
+			return staking.BatchChoice{Remaining: leaving,
+				WaitReason: fmt.Sprintf("the chain to show that %s has left", observed.DisplayName(validator.Ordinal))}, nil
 		default:
 			return staking.BatchChoice{}, fault.New(fault.Refused, "%s is still %s, with voting power %d, %d blocks after its self-delegation was withdrawn",
 				observed.DisplayName(validator.Ordinal), validator.StakingRecord.Status, validator.Power(), observed.Height-withdrawnAt).
@@ -126,7 +128,8 @@ func pickBatch(
 			WithAdvice("add another validator first: %s", remedy.ScaleN())
 	}
 	departure := plan.NewDeparture(vnet, observed, leaving)
-	next := staking.BatchChoice{Remaining: leaving, BatchSize: departure.NextBatchSize(), WaitReason: fault.JoinClauses(staking.DescribePendingChanges(observed))}
+	next := staking.BatchChoice{Remaining: leaving, BatchSize: departure.NextBatchSize(),
+		WaitReason: fault.JoinClauses(staking.DescribePendingChanges(observed))}
 	if next.BatchSize == 0 {
 		next.Refusal = departure.RefusalError()
 	}

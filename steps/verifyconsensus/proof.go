@@ -18,12 +18,12 @@ import (
 type verification struct {
 	session        *step.Session
 	requiredStreak int   // the number of consecutive blocks that a validator must sign
-	newOrdinals    []int // the validators that are not recorded as signing yet; blocks are not read from their own nodes
+	newOrdinals    []int // the validators that are not recorded as signing yet; their own nodes are not used as evidence
 
 	firstHeight         int64                 // the height at the first poll
 	lastObserved        *census.Census        // the state of the pods and the chain at the last poll
 	awaitsNextBlock     bool                  // all validators are verified, but one more block must show that the chain continues
-	acceptedOnIdleChain bool                  // the chain produces blocks only for transactions, so no block exists yet that new validators could sign
+	acceptedOnIdleChain bool                  // verified without signatures, because the chain produces no block until the next transaction
 	verified            map[int]bool          // by ordinal
 	signingSamples      map[int]*census.Trial // by ordinal: the share of blocks signed by each validator that has just joined
 	stakelessSince      map[int]int64         // by ordinal: the height since which a desired validator has been unstaked or jailed
@@ -31,15 +31,16 @@ type verification struct {
 	unverified          []int                 // the ordinals that were not verified at the last poll
 }
 
-// poll checks the validators once, and reports whether the verification is done. liveness tells whether the chain is
+// poll checks the validators once, and reports whether the verification is done. blockMonitor tells whether the chain is
 // producing blocks, is idle for lack of transactions, or seems to be halted.
-func (v *verification) poll(ctx context.Context, liveness *step.BlockMonitor) (step.PollResult, error) {
+func (v *verification) poll(ctx context.Context, blockMonitor *step.BlockMonitor) (step.PollResult, error) {
 	if v.awaitsNextBlock {
 		observed := v.lastObserved
-		chainContinues := liveness.IsIdle() || v.session.HasNewBlockSince(ctx, observed, maxHeightSources)
+		chainContinues := blockMonitor.IsIdle() || v.session.HasNewBlockSince(ctx, observed, maxHeightSources)
 		return step.DoneIf(chainContinues, fmt.Sprintf("a block after %d%s", observed.Height, observed.WaitEstimateSuffix(1))), nil
 	}
-	observed, err := v.session.TakeCensus(ctx, census.Options{DesiredValidators: v.session.DesiredValidators, ChangingNodes: v.newOrdinals, UseNextBlockSet: liveness.IsIdle()})
+	observed, err := v.session.TakeCensus(ctx, census.Options{DesiredValidators: v.session.DesiredValidators, ChangingNodes: v.newOrdinals,
+		UseNextBlockSet: blockMonitor.IsIdle()})
 	if err != nil {
 		return step.PollResult{}, err
 	}
@@ -49,7 +50,7 @@ func (v *verification) poll(ctx context.Context, liveness *step.BlockMonitor) (s
 	if failure != nil {
 		return step.Failed(failure), nil
 	}
-	v.acceptedOnIdleChain = len(waiting) > 0 && liveness.IsIdle() && observed.UsesNextBlockSet && isReadyForNextBlock(observed, v.session.DesiredValidators)
+	v.acceptedOnIdleChain = len(waiting) > 0 && blockMonitor.IsIdle() && observed.UsesNextBlockSet && isReadyForNextBlock(observed, v.session.DesiredValidators)
 	if v.acceptedOnIdleChain {
 		return step.Done(), nil
 	}
@@ -57,13 +58,14 @@ func (v *verification) poll(ctx context.Context, liveness *step.BlockMonitor) (s
 	if v.awaitsNextBlock {
 		waiting = append(waiting, fmt.Sprintf("a block after %d", observed.Height))
 	}
-	outcome := step.DoneIf(len(waiting) == 0, fmt.Sprintf("at height %d: %s%s", observed.Height, fault.JoinClauses(waiting), observed.WaitEstimateSuffix(blocksLeft)))
+	outcome := step.DoneIf(len(waiting) == 0, fmt.Sprintf("at height %d: %s%s", observed.Height, fault.JoinClauses(waiting),
+		observed.WaitEstimateSuffix(blocksLeft)))
 	// As long as a new validator's signatures are still being sampled on a running chain, the wait counts as making
 	// progress.
 	stillSampling := slices.ContainsFunc(v.unverified, func(ordinal int) bool {
 		return v.signingSamples[ordinal] != nil && v.signingSamples[ordinal].NeedsMoreBlocks()
 	})
-	return outcome.WithProgress(stillSampling && !liveness.IsHaltSuspected() && !liveness.IsIdle()), nil
+	return outcome.WithProgress(stillSampling && !blockMonitor.IsHaltSuspected() && !blockMonitor.IsIdle()), nil
 }
 
 // sampleNewValidators collects the signatures of the validators that have just joined the set, so that the share of
@@ -97,7 +99,7 @@ func (v *verification) checkSigningShare(observed *census.Census, validator cens
 }
 
 // describeMissingShare describes what a validator must still do to show that it signs a large enough share of the
-// blocks. It returns an empty string if the validator has shown that.
+// blocks. It returns an empty string if the validator has shown that, or need not show it.
 func (v *verification) describeMissingShare(observed *census.Census, validator census.Validator) string {
 	if !v.session.DesiredValidators.Has(validator.Ordinal) || operation.Get(v.session.EffectiveOperation()).ScalesDown() {
 		return ""

@@ -46,15 +46,15 @@ var Step = step.New("verify-consensus", "verify the consensus set from block sig
 
 func verify(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
 	desired, requiredStreak := s.DesiredValidators, census.RequiredSignedBlocks(s.Network)
-	progress := verification{
+	state := verification{
 		session: s, requiredStreak: requiredStreak, newOrdinals: newcomers(s, desired),
 		verified: map[int]bool{}, signingSamples: map[int]*census.Trial{}, stakelessSince: map[int]int64{},
 	}
-	if err := s.WaitOnBlocks(ctx, "consensus to be verified", cfg.VerifyTimeout, cfg.VerifyPoll, progress.poll); err != nil {
+	if err := s.WaitOnBlocks(ctx, "consensus to be verified", cfg.VerifyTimeout, cfg.VerifyPoll, state.poll); err != nil {
 		// After a timeout, advise the user to check the remote signers of the unverified validators.
-		return step.Result{}, fault.WithSubject(s.AddRemoteSignerAdvice(err, progress.unverified), fault.Subject{Validators: s.Layout.Names(progress.unverified)})
+		return step.Result{}, fault.WithSubject(s.AddRemoteSignerAdvice(err, state.unverified), fault.Subject{Validators: s.Layout.Names(state.unverified)})
 	}
-	observed, notSigning := progress.lastObserved, progress.toleratedNonSigners
+	observed, notSigning := state.lastObserved, state.toleratedNonSigners
 	if err := Write(s.Out, observed); err != nil {
 		return step.Result{}, err
 	}
@@ -64,7 +64,7 @@ func verify(ctx context.Context, s *step.Session, cfg Config) (step.Result, erro
 	managedCount := len(desired.Without(census.ValidatorsWithMovedKey(s.Network))) // without the validators whose key has moved to another network
 	msg := fmt.Sprintf("verified at height %d: %s signed %s; %s",
 		observed.Height, plan.CountNoun(managedCount-len(notSigning), "validator"), observed.DescribeStreak(requiredStreak), observed.Power)
-	if progress.acceptedOnIdleChain {
+	if state.acceptedOnIdleChain {
 		msg = fmt.Sprintf("the chain produces blocks only for transactions: the set for the block after height %d contains the %d validators, and their signatures will appear in that block",
 			observed.Height, managedCount)
 	}
@@ -111,8 +111,8 @@ const (
 	setUpdateVisibleAfter = setUpdateDelay + 1
 )
 
-// checkCanJoin returns an error if a desired validator has been unstaked or jailed for longer than a transaction of
-// this run needs to take effect. It records in stakelessSince the height at which it first saw that state.
+// checkCanJoin returns an error if a desired validator has been unstaked or jailed for so long that a stake or unjail
+// transaction would have taken effect by now. It records in stakelessSince the height at which it first saw that state.
 func checkCanJoin(stakelessSince map[int]int64, observed *census.Census, validator *census.Validator, desired roster.Ordinals) error {
 	stakelessStates := []chain.Status{chain.Unstaked, chain.Unstaking, chain.Jailed, chain.Tombstoned}
 	if !desired.Has(validator.Ordinal) || validator.SetEntry != nil || !slices.Contains(stakelessStates, validator.StakingRecord.Status) {
@@ -131,7 +131,8 @@ func checkCanJoin(stakelessSince map[int]int64, observed *census.Census, validat
 		return err.WithAdvice("its key double-signed and can never be used again: stop the other signer, then run %s",
 			remedy.Replace(observed.NodeStates.Layout.Name(validator.Ordinal)))
 	}
-	return err.WithAdvice("%s, then run scale-up again to stake the validator, or to unjail it if spec.safety.unjail is set", remedy.FixNode.WithText("find the cause"))
+	return err.WithAdvice("%s, then run scale-up again to stake the validator, or to unjail it if spec.safety.unjail is set",
+		remedy.FixNode.WithText("find the cause"))
 }
 
 // remainingRequirement describes what a validator still has to do, and returns the minimum number of blocks that this
@@ -147,8 +148,8 @@ func remainingRequirement(
 	case isDesired && observed.SigningStreak(address) < requiredStreak:
 		return fmt.Sprintf("to sign %s (%d so far)",
 			observed.DescribeStreak(requiredStreak), observed.SigningStreak(address)), requiredStreak - observed.SigningStreak(address)
-	// A validator whose votes are often late may have gaps in its streak. If it missed the last block, it may instead
-	// have stopped a few blocks ago.
+	// For a validator whose votes are often late, SigningStreak tolerates gaps. If it has missed the last block, that
+	// can be such a gap, or the validator has just stopped. Another signature tells the two apart.
 	case isDesired && observed.MayVoteLate(address) && !observed.SignedLastCommit(address):
 		return "to sign another block", 1
 	case !isDesired && validator.SetEntry != nil:

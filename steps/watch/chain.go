@@ -8,18 +8,20 @@ import (
 )
 
 // This file defines the Prometheus metrics about the chain as a whole. The verdict is Rollcall's overall assessment of
-// the network's health. A witness is a node other than the validators that shows whether the chain continues.
+// the network's health. A witness is a chain node that Rollcall queries, besides the validators' own nodes, to find out
+// whether the chain continues.
 
 var (
 	verdictState    = newMetricDesc("verdict", "1 for the network's state, and 0 for the others: Healthy, Degraded, Halted or Unknown.", "state")
 	chainHalted     = newMetricDesc("chain_halted", "1 while the chain is halted or no node reports its state, 0 otherwise.")
 	chainHeight     = newMetricDesc("chain_height", "Height of the chain.")
 	consensusPower  = newMetricDesc("consensus_power", "Voting power: total for the consensus set, live for the validators that sign.", "kind")
-	faultsTolerated = newMetricDesc("consensus_faults_tolerated", "Number of signing validators, highest voting power first, that can fail without halting the chain.")
-	lastBlockAge    = newMetricDesc("chain_last_block_age_seconds", "Age of the chain's last block, by its header time.")
-	blockInterval   = newMetricDesc("chain_block_interval_seconds", "Average time between the last blocks.")
-	chainIdle       = newMetricDesc("chain_idle", "1 while the chain produces blocks only for transactions and has none, 0 otherwise.")
-	witnessUp       = newMetricDesc("witness_up", "1 while the witness at this position of spec.chain.witnesses follows the chain, 0 otherwise.", "witness")
+	faultsTolerated = newMetricDesc("consensus_faults_tolerated",
+		"Number of signing validators, highest voting power first, that can fail without halting the chain.")
+	lastBlockAge  = newMetricDesc("chain_last_block_age_seconds", "Age of the chain's last block, by its header time.")
+	blockInterval = newMetricDesc("chain_block_interval_seconds", "Average time between the last blocks.")
+	chainIdle     = newMetricDesc("chain_idle", "1 while the chain produces blocks only for transactions and has none, 0 otherwise.")
+	witnessUp     = newMetricDesc("witness_up", "1 while the witness at this position of spec.chain.witnesses follows the chain, 0 otherwise.", "witness")
 )
 
 func collectState(emit emitGauge, current verdict.State) {

@@ -9,11 +9,13 @@ import (
 
 var (
 	domainPower     = newMetricDesc("domain_power", "Voting power of the network's validators in a Kubernetes node, zone or cluster.", "kind", "domain")
-	domainLossHalts = newMetricDesc("domain_loss_halts", "1 if the loss of the Kubernetes node, zone or cluster would halt the chain, 0 if not; absent if that is unknown.",
+	domainLossHalts = newMetricDesc("domain_loss_halts",
+		"1 if the loss of the Kubernetes node, zone or cluster would halt the chain, 0 if not; absent if that is unknown.",
 		"kind", "domain")
 	domainUnknownPower = newMetricDesc("domain_unknown_power", "Voting power of the network's validators whose Kubernetes node, zone or cluster is unknown.",
 		"kind")
-	survivalRequirementMet = newMetricDesc("survive_met", "1 while the chain is known to survive the loss that spec.safety.survive specifies, 0 otherwise; absent without that field.",
+	survivalRequirementMet = newMetricDesc("survive_met",
+		"1 while the chain is known to survive the loss that spec.safety.survive specifies, 0 otherwise; absent without that field.",
 		"kind")
 )
 

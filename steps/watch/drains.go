@@ -20,8 +20,8 @@ func (w *watcher) onPodStopped(pod *corev1.Pod) {
 }
 
 // blockDrains makes the PodDisruptionBudgets allow no eviction as soon as a validator's pod has stopped. A later
-// reconciliation allows evictions again. This runs in its own goroutine, because a reconciliation first waits for the
-// stopped chain node to respond, and may end only after a second pod has been evicted.
+// reconciliation allows evictions again. blockDrains runs in its own goroutine, because a reconciliation would be too
+// slow: it first waits for the stopped chain node to respond, and a drain could evict a second pod in that time.
 func (w *watcher) blockDrains(ctx context.Context, drainGuard pdb.Guard) {
 	for {
 		select {

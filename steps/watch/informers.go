@@ -31,7 +31,7 @@ func (w *watcher) startInformers(ctx context.Context) error {
 	}
 	w.network.Store(n)
 	workloads := &workload.NodeStates{}
-	if !roster.LayoutOf(n).IsMultiCluster() { // skipped if the validators run in several clusters, because one of those may be down
+	if !roster.LayoutOf(n).IsMultiCluster() { // do not list across several clusters, because one of them may be down
 		if workloads, err = workload.New(w.session.Clients, n).List(ctx); err != nil {
 			return err
 		}
@@ -106,7 +106,8 @@ func (w *watcher) onChange() {
 	w.requestReconcile()
 }
 
-// relevantFields returns the fields of an object whose change can indicate drift, or the end of a run.
+// relevantFields returns the fields of an object whose change calls for a reconciliation, because the network may have
+// left its desired state, or an operation may have ended.
 func relevantFields(object any) any {
 	switch object := object.(type) {
 	case *appsv1.StatefulSet:

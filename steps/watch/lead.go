@@ -8,8 +8,9 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/run"
 )
 
-// Lead does the work of the leading watcher until ctx ends: it watches the network and reconciles it. It has neither
-// the leader election nor the metrics server. The test simulator runs the watcher through this function.
+// Lead does the work of the watcher that has won the leader election, until ctx ends: it watches the network and
+// reconciles it. Lead itself runs no election and no metrics server. The test simulator runs the watcher through this
+// function.
 func Lead(ctx context.Context, s *step.Session, c Config) error {
 	w := newWatcher(s, c, func(ctx context.Context, o reconciler.Options) (reconciler.Outcome, error) {
 		return reconciler.ReconcileOnce(ctx, s, o, run.Operate)

@@ -19,8 +19,8 @@ func newMetricDesc(name, help string, labels ...string) *prometheus.Desc {
 // emitGauge adds one series to a scrape.
 type emitGauge func(d *prometheus.Desc, value float64, labels ...string)
 
-// liveMetrics exports the state of the network as of the scrape, also while an operation is in progress. It omits the
-// series whose values are unknown, so that their alerts keep their state.
+// liveMetrics exports the state of the network as of the scrape, even while an operation is in progress. It omits the
+// series whose values are unknown, because a made-up value would raise or resolve an alert.
 type liveMetrics struct {
 	current  func() *metricSnapshot            // returns nil without a recent sample
 	lastRead func() *v1alpha1.ValidatorNetwork // the network as last read by a reconciliation; nil before the first

@@ -17,9 +17,11 @@ import (
 // A network can span several Kubernetes clusters, its member clusters. The watcher polls the other clusters, because an
 // informer would hide that a cluster has stopped responding.
 const (
+	// clusterPollInterval is the normal time between two polls of the other clusters.
 	clusterPollInterval = 5 * time.Second
 	// clusterPollIntervalWithGuard applies if the drain guard is enabled, which blocks further evictions while a
-	// validator is down. The guard must notice an eviction before the replacement pod is ready.
+	// validator is down. The interval is shorter, so that the guard notices an eviction before the evicted pod's
+	// successor is ready.
 	clusterPollIntervalWithGuard = 2 * time.Second
 )
 
@@ -40,8 +42,8 @@ func (w *watcher) readInitialNetwork(ctx context.Context) (*v1alpha1.ValidatorNe
 
 // clusterPollResult is the result of one poll of the member clusters.
 type clusterPollResult struct {
-	networkFields   []any // the fields whose change triggers a reconciliation; nil if no majority of the clusters responded
-	remoteWorkloads map[int]workload.NodeState
+	networkFields   []any                      // the fields whose change triggers a reconciliation; nil if no majority of the clusters responded
+	remoteWorkloads map[int]workload.NodeState // by ordinal: the nodes in the other clusters
 }
 
 // pollClustersOnce replicates edits of the spec to a majority of the clusters, even while a run holds the lock. It also
@@ -55,26 +57,27 @@ func pollClustersOnce(ctx context.Context, store *network.Store, clients *kube.C
 	if !roster.LayoutOf(n).IsMultiCluster() {
 		return polled
 	}
-	if units, err := workload.NewAllowingUnreadable(clients, n).List(ctx); err == nil {
-		polled.remoteWorkloads = units.ByOrdinal
-		maps.DeleteFunc(polled.remoteWorkloads, func(_ int, unit workload.NodeState) bool { return unit.Cluster == clients.Cluster })
+	if nodeStates, err := workload.NewAllowingUnreadable(clients, n).List(ctx); err == nil {
+		polled.remoteWorkloads = nodeStates.ByOrdinal
+		maps.DeleteFunc(polled.remoteWorkloads, func(_ int, nodeState workload.NodeState) bool { return nodeState.Cluster == clients.Cluster })
 	}
 	return polled
 }
 
 func (p clusterPollResult) relevantFields() any {
-	units := map[int]any{}
-	for ordinal, unit := range p.remoteWorkloads {
+	nodeFields := map[int]any{}
+	for ordinal, nodeState := range p.remoteWorkloads {
 		var pod any
-		if unit.Pod != nil {
-			pod = relevantFields(unit.Pod)
+		if nodeState.Pod != nil {
+			pod = relevantFields(nodeState.Pod)
 		}
-		units[ordinal] = []any{unit.ExpectsPod, unit.NextPodRevision, unit.ClusterErr != nil, pod}
+		nodeFields[ordinal] = []any{nodeState.ExpectsPod, nodeState.NextPodRevision, nodeState.ClusterErr != nil, pod}
 	}
-	return []any{p.networkFields, units}
+	return []any{p.networkFields, nodeFields}
 }
 
-// pollMemberClusters turns changes in other member clusters into events. It makes no request for a network in one cluster.
+// pollMemberClusters polls the other member clusters until ctx ends, and triggers a reconciliation after each change.
+// It makes no request for a network in one cluster.
 func (w *watcher) pollMemberClusters(ctx context.Context, poll func(context.Context) clusterPollResult) {
 	interval := clusterPollInterval
 	if len(w.config.Guard) > 0 {
@@ -86,8 +89,8 @@ func (w *watcher) pollMemberClusters(ctx context.Context, poll func(context.Cont
 			continue
 		}
 		latest := poll(ctx)
-		for ordinal, previousUnit := range previous.remoteWorkloads {
-			if pod := latest.remoteWorkloads[ordinal].Pod; workload.IsReady(previousUnit.Pod) && (!workload.IsReady(pod) || pod.UID != previousUnit.Pod.UID) {
+		for ordinal, previousState := range previous.remoteWorkloads {
+			if pod := latest.remoteWorkloads[ordinal].Pod; workload.IsReady(previousState.Pod) && (!workload.IsReady(pod) || pod.UID != previousState.Pod.UID) {
 				notify(w.podStops)
 			}
 		}

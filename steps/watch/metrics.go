@@ -86,7 +86,8 @@ func newMetrics() *metrics {
 		waitingForNetwork: gauge("watch_waiting", "1 while the namespace has no network to watch, 0 otherwise."),
 		info: prometheus.NewGaugeVec(prometheus.GaugeOpts{Namespace: "rollcall", Name: "watch_info",
 			Help: "1, with the name of the network that this process watches."}, []string{"network"}),
-		events: prometheus.NewCounter(prometheus.CounterOpts{Namespace: "rollcall", Name: "watch_events_total", Help: "Number of Kubernetes events that could indicate drift."}),
+		events: prometheus.NewCounter(prometheus.CounterOpts{Namespace: "rollcall", Name: "watch_events_total",
+			Help: "Number of Kubernetes events that could indicate drift."}),
 		reconciliations: prometheus.NewCounterVec(prometheus.CounterOpts{Namespace: "rollcall", Name: "watch_looks_total",
 			Help: "Number of reconciliations by result: as-wanted, busy, reported, repaired, failed or error."}, []string{"ending"}),
 		repairs: prometheus.NewCounterVec(prometheus.CounterOpts{Namespace: "rollcall", Name: "watch_repairs_total",
@@ -112,7 +113,8 @@ const outcomeError reconciler.Ending = "error"
 
 // initCounters creates every series with 0. Prometheus misses the first increase of a series that appears with 1.
 func (m *metrics) initCounters() {
-	for _, kind := range []reconciler.Ending{reconciler.InDesiredState, reconciler.RunInProgress, reconciler.DriftReported, reconciler.Repaired, reconciler.RepairFailed, outcomeError} {
+	for _, kind := range []reconciler.Ending{reconciler.InDesiredState, reconciler.RunInProgress, reconciler.DriftReported, reconciler.Repaired,
+		reconciler.RepairFailed, outcomeError} {
 		m.reconciliations.WithLabelValues(string(kind))
 	}
 	for _, op := range operation.All {
@@ -167,9 +169,9 @@ func (m *metrics) observe(r reconcileResult, duration time.Duration) {
 	}
 }
 
-// onSample is called for each snapshot of the network that a scrape takes. While a run holds the lock, it updates the
-// time of the last success. No reconciliation ends while the watcher waits for its own repair, so the watcher would
-// otherwise appear to hang.
+// onSample is called for each snapshot of the network that a scrape takes. While an operation holds the lock, it
+// updates lastSuccess. The watcher would otherwise appear to hang, because no reconciliation ends while the watcher
+// waits for its own repair.
 func (m *metrics) onSample(s *sample) {
 	if s.network.Status.LockHolder != "" {
 		m.lastSuccess.SetToCurrentTime()

@@ -18,10 +18,10 @@ import (
 const (
 	// minSampleInterval is the shortest time between two samples, however often /metrics is read.
 	minSampleInterval = 10 * time.Second
-	// sampleTimeout bounds one sample, and scrapeWait the time for which a scrape waits for it.
-	// Prometheus gives up after ten seconds by default.
+	// sampleTimeout bounds the time to take one sample.
 	sampleTimeout = 30 * time.Second
-	scrapeWait    = 5 * time.Second
+	// scrapeWait is how long a scrape waits for a new sample. Prometheus gives up after ten seconds by default.
+	scrapeWait = 5 * time.Second
 	// maxConcurrentDowntimeQueries bounds the queries for missed blocks that are in flight.
 	maxConcurrentDowntimeQueries = 8
 )
@@ -31,22 +31,23 @@ type sample struct {
 	*census.Census // the pods and the chain; nil if no chain node reports the chain's state
 	network        *v1alpha1.ValidatorNetwork
 	verdict        verdict.Verdict
-	downtime       map[int]chain.Downtime // the missed blocks by validator index, if the chain reports them
+	downtime       map[int]chain.Downtime // the missed blocks by the validator's ordinal, if the chain reports them
 }
 
 func newSample(n *v1alpha1.ValidatorNetwork, c *census.Census) *sample {
 	return &sample{Census: c, network: n, verdict: network.EvaluateHealth(n, c, verdict.Options{})}
 }
 
-// sampler reads the network's state on demand, for /metrics. It cannot use the results of reconciliation, which does
-// not read the chain while an operation holds the lock. That is exactly when a validator is most likely to miss blocks.
+// sampler reads the network's state on demand, for /metrics. It cannot use the results of reconciliation, because
+// reconciliation does not read the chain while an operation holds the lock, and a validator is most likely to miss
+// blocks during an operation.
 type sampler struct {
 	takeSnapshot func() (*metricSnapshot, error)
 	log          *slog.Logger
 
 	mu          sync.Mutex
 	last        *metricSnapshot
-	started     time.Time     // of the last attempt
+	started     time.Time     // when the last attempt to take a sample began
 	attemptDone chan struct{} // closed when that attempt has ended
 }
 

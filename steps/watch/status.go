@@ -8,8 +8,8 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 )
 
-// The metrics about the ValidatorNetwork's status. kube-state-metrics can export the same facts. These metrics have
-// other names, because queries would otherwise return each value twice.
+// The metrics about the ValidatorNetwork's status. kube-state-metrics can be configured to export the same facts. The
+// names here differ from the names there, so that a query does not return each value twice.
 var (
 	conditionTrue = newMetricDesc("condition", "Conditions of the network: 1 for True, 0 otherwise.", "type", "reason")
 	runStart      = newMetricDesc("run_start_timestamp_seconds", "Unix time at which the run that holds the lock started; 0 while the lock is free.",

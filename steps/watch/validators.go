@@ -8,14 +8,16 @@ import (
 
 var (
 	validatorsDesired = newMetricDesc("validators_wanted", "Desired validator count.")
-	validatorCount    = newMetricDesc("validators", "Number of validators that are expected to sign, bonded in the consensus set, signing, or jailed or tombstoned.",
+	validatorCount    = newMetricDesc("validators",
+		"Number of validators that are expected to sign, bonded in the consensus set, signing, or jailed or tombstoned.",
 		"state")
 	validatorSigning   = newMetricDesc("validator_signing", "1 while a staked validator signs blocks, 0 otherwise.", "validator")
 	validatorJailed    = newMetricDesc("validator_jailed", "1 while the validator is jailed or tombstoned; absent otherwise.", "validator")
 	validatorMissed    = newMetricDesc("validator_missed_blocks", "Blocks that the validator has missed within the chain's signing window.", "validator")
 	validatorUntilJail = newMetricDesc("validator_blocks_until_jail", "Further blocks that the validator may miss before the chain jails it.", "validator")
 	validatorLag       = newMetricDesc("validator_lag_blocks", "Blocks by which the validator's node is behind the chain.", "validator")
-	validatorStuck     = newMetricDesc("validator_node_stuck", "1 while the validator's node is stuck and witnesses show that the chain continues, 0 otherwise.",
+	validatorStuck     = newMetricDesc("validator_node_stuck",
+		"1 while the validator's node is stuck and witnesses show that the chain continues, 0 otherwise.",
 		"validator")
 )
 

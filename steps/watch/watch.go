@@ -41,7 +41,7 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/run"
 )
 
-// Config of the step.
+// Config holds the step's settings, which are read from environment variables.
 type Config struct {
 	step.Common
 	reconciler.Settings
@@ -52,7 +52,7 @@ type Config struct {
 	Lease    string        `desc:"name of the Lease for leader election; defaults to rollcall-watch-NETWORK"`
 }
 
-// Step is the step "watch".
+// Step is the watch command.
 var Step = step.New("watch", "watch Kubernetes events and repair drift within seconds; runs until stopped", watch, step.NeedsOnlyCluster, step.WithoutDryRun)
 
 func watch(ctx context.Context, session *step.Session, config Config) (step.Result, error) {
@@ -118,13 +118,14 @@ type watcher struct {
 	ready           atomic.Bool
 	network         atomic.Pointer[v1alpha1.ValidatorNetwork] // as last read, for other goroutines
 	lastStatusWrite reconciler.LastStatusWrite
-	errorBackoff    time.Duration // the delay after the last reconciliation if that has failed, and otherwise 0
+	errorBackoff    time.Duration // the current delay between failing reconciliations; 0 unless the last one returned an error
 	lastLoggedDrift string        // the last differences that were logged
-	lastGuardError  string        // the last logged error of the drain guard
+	lastGuardError  string        // the last logged error of the update of the PodDisruptionBudgets (the drain guard)
 }
 
 func newWatcher(session *step.Session, config Config, reconcileOnce func(context.Context, reconciler.Options) (reconciler.Outcome, error)) *watcher {
-	return &watcher{config: config, session: session, reconcile: reconcileOnce, metrics: newMetrics(), trigger: make(chan struct{}, 1), podStops: make(chan struct{}, 1)}
+	return &watcher{config: config, session: session, reconcile: reconcileOnce, metrics: newMetrics(), trigger: make(chan struct{}, 1),
+		podStops: make(chan struct{}, 1)}
 }
 
 // logDrift logs the differences, unless they are the same as last time.
@@ -132,7 +133,8 @@ func (w *watcher) logDrift(report drift.Report) error {
 	if summary := report.Summary(); summary != w.lastLoggedDrift {
 		w.lastLoggedDrift = summary
 		for _, difference := range report.Differences {
-			w.session.Log.Warn("drift", "kind", string(difference.Kind), "subject", difference.Subject, "found", difference.Observation, "answer", difference.Action)
+			w.session.Log.Warn("drift", "kind", string(difference.Kind), "subject", difference.Subject, "found", difference.Observation, "answer",
+				difference.Action)
 		}
 	}
 	return nil
@@ -242,8 +244,8 @@ func (w *watcher) reconcileLoop(ctx context.Context) {
 		case <-w.trigger:
 		case <-time.After(time.Until(due)):
 		}
-		// An event does not delay a reconciliation that is already due. The time decides this, because select chooses at
-		// random if both of its cases are ready.
+		// Debounce only if the periodic reconciliation is not due yet, so that an event does not delay it. Compare the
+		// times to find that out, because select chooses at random if the event and the timer are both ready.
 		if time.Now().Before(due) && !sleep(ctx, w.config.Debounce) {
 			return
 		}
@@ -253,8 +255,8 @@ func (w *watcher) reconcileLoop(ctx context.Context) {
 		}
 		r := w.reconcileAndObserve(ctx)
 		due = time.Now().Add(w.logAndSchedule(ctx, r))
-		// A repair has failed because of an outage. The same outage may have kept its backoff from being stored in the
-		// status, so wait here before the next attempt.
+		// If a repair has failed because of an outage, the same outage may have kept its backoff from being stored in
+		// the status. Wait here in that case, so that the next attempt does not follow immediately.
 		if fault.HasCode(r.Failure, fault.Transient) && !sleep(ctx, minErrorBackoff) {
 			return
 		}
@@ -279,7 +281,7 @@ type reconcileResult struct {
 	keyReturned       bool // the condition KeyReturned
 }
 
-// reconcileAndObserve runs one reconciliation.
+// reconcileAndObserve runs one reconciliation, and records it in the metrics.
 func (w *watcher) reconcileAndObserve(ctx context.Context) (r reconcileResult) {
 	start := time.Now()
 	r.Outcome, r.err = w.reconcile(ctx, reconciler.Options{Settings: w.config.Settings, Show: w.logDrift, Recorded: &w.lastStatusWrite, IsWatcher: true})
@@ -342,7 +344,7 @@ func (w *watcher) logAndSchedule(ctx context.Context, r reconcileResult) time.Du
 		log.Debug(r.Message)
 	}
 	w.logGuardError(r.Unguarded)
-	if !r.Waits.IsZero() {
+	if !r.Waits.IsZero() { // drains are blocked, so check soon whether they can be allowed again
 		delay = min(delay, delayAfterReportedDrift)
 	}
 	return delay

@@ -20,9 +20,10 @@ import (
 // This file writes the findings of a reconciliation to the ValidatorNetwork's status. Drift is a difference between the
 // desired and the observed state. A census is a snapshot of the pods and the chain.
 
-// recordDrift writes the status when the Drifted condition, Ready or a validator's state has changed, when the spec
-// was edited, or when a manifest specifies a new count. It holds no lock, so it writes with the last run's fencing
-// token.
+// recordDrift updates the status if it is outdated: a condition or a validator's state has changed, the spec was
+// edited, or a manifest specifies a new validator count. A status write needs a fencing token, the number that rises
+// whenever a run (one execution of an operation) acquires the network's lock. This process holds no lock, so it writes
+// with the last run's token.
 func recordDrift(ctx context.Context, s *step.Session, observed *census.Census, report drift.Report, lockToken int64) error {
 	drifted := len(report.Differences) > 0
 	countInputs := network.CountInputs{RunningValidators: int32(observed.CurrentValidatorCount()), LockToken: lockToken}
@@ -58,7 +59,7 @@ func recordDrift(ctx context.Context, s *step.Session, observed *census.Census, 
 	}
 	if drifted {
 		s.RecordEvent(ctx, network.EventWarning, "Drifted", report.Summary())
-	} else if network.KeyReturned(n) == "" { // a copied key remains a danger even without drift
+	} else if network.KeyReturned(n) == "" { // do not report a good state while a forbidden copy of a consensus key exists
 		s.RecordEvent(ctx, network.EventNormal, "AsWanted", report.Summary())
 	}
 	return nil
@@ -70,10 +71,13 @@ func reviewProgress(n *v1alpha1.ValidatorNetwork, observed *census.Census, repor
 	retryExpired := network.GiveUpRetry(n, now)
 	upgradeWithdrawn := upgrade.ClearStalledIfWithdrawn(n, observed)
 	attemptsChanged := network.PruneAttempts(n, report.NeededOperations, report.StallAdvice)
-	if report.Repair != nil && report.Backoff == 0 { // a repair follows; recording its attempt now saves the separate write of recordAttempt
+	// If a repair is about to start, record its attempt in this write, so that recordAttempt need not write again.
+	if report.Repair != nil && report.Backoff == 0 {
 		network.BeginAttempt(n, report.Work)
 	}
 	findings := observed.KeyFindings(n)
+	// A finding is a Secret whose consensus key is not the validator's key. If there is no other drift, that mismatch
+	// replaces an earlier failure as the reason of the condition Stalled.
 	if len(findings) > 0 && len(findings) == len(report.Differences) {
 		network.ClearStallForKeyMismatch(n)
 	}
@@ -102,7 +106,7 @@ func recordUnreachable(ctx context.Context, s *step.Session, cause error, secret
 	if ctx.Err() != nil || !errors.Is(cause, census.ErrNoConsensusData) {
 		return nil //nolint:nilerr // the caller reports the cause
 	}
-	const chainHalted = true // an unreachable chain cannot include a transaction either
+	const chainHalted = true // treat an unreachable chain as halted: no transaction can be sent to it
 	message, changed := step.ErrorLine(cause), false
 	n, err := s.Store.UpdateStatus(ctx, max(s.Network.Status.Token, s.Network.Spec.Token), func(n *v1alpha1.ValidatorNetwork) bool {
 		retryExpired := network.GiveUpRetry(n, s.Now())
@@ -113,7 +117,7 @@ func recordUnreachable(ctx context.Context, s *step.Session, cause error, secret
 	})
 	switch {
 	case fault.HasCode(err, fault.LockLost):
-		return nil // a run has started, and records what it finds
+		return nil // a run has acquired the lock meanwhile, and updates the status itself
 	case err != nil:
 		return err
 	}

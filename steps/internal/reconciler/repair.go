@@ -18,9 +18,11 @@ import (
 )
 
 // This file runs a repair: the operation that reconcile has chosen to correct a difference between the desired and the
-// observed state. It submits an Argo Workflow, or runs the steps in this process if Argo is not available. The repair
-// carries the lock's fencing token from the time of the decision, and is refused if another run has taken the lock
-// since.
+// observed state. It submits an Argo Workflow, or runs the steps in this process if Argo is not available.
+//
+// The network's lock has a fencing token, a number that rises with each acquisition. A repair carries the token from
+// the time of the decision, and is refused if another run has acquired the lock since. The token 0 means that the lock
+// was never acquired, and disables this check.
 
 // Decision describes an operation that reconcile has chosen, and that runs without a Workflow or Job.
 type Decision struct {
@@ -28,8 +30,8 @@ type Decision struct {
 	Wanted     int   // the desired number of validators
 	AfterToken int64 // the fencing token on which the decision is based; see acquirelock.Config
 	Reason     string
-	Resume     bool // only finishes the work of an interrupted run
-	// ReadyTimeout replaces the default of an upgrade; 0 keeps it.
+	Resume     bool // the operation only finishes the work of an interrupted run
+	// ReadyTimeout is how long an upgrade waits for a pod to become ready. 0 selects the default.
 	ReadyTimeout time.Duration
 }
 
@@ -40,7 +42,7 @@ type OperationRunner func(context.Context, *step.Session, Decision) (step.Result
 func runRepair(ctx context.Context, s *step.Session, settings Settings, runOperation OperationRunner, outcome *Outcome) error {
 	chosen, token := *outcome.Report.Repair, outcome.token
 	limit := settings.RepairTimeout.DurationFor(outcome.Report.Interval)
-	if operation.Get(chosen.Operation).WaitsForHeight {
+	if operation.Get(chosen.Operation).WaitsForHeight { // an upgrade: allow for the wait until its height, and for the data migration
 		settings.ReadyTimeout = cmp.Or(settings.ReadyTimeout, upgrade.DefaultMigrationTimeout)
 		limit = max(limit, upgrade.ImminentWithin+settings.ReadyTimeout)
 	}
@@ -56,8 +58,8 @@ func runRepair(ctx context.Context, s *step.Session, settings Settings, runOpera
 		return err
 	}
 	parameters := map[string]string{
-		operation.ParamOperation: chosen.Operation, operation.ParamValidators: strconv.Itoa(chosen.DesiredCount), operation.ParamAfterToken: formatAfterToken(token),
-		operation.ParamUser: user, operation.ParamReason: reason,
+		operation.ParamOperation: chosen.Operation, operation.ParamValidators: strconv.Itoa(chosen.DesiredCount),
+		operation.ParamAfterToken: formatAfterToken(token), operation.ParamUser: user, operation.ParamReason: reason,
 	}
 	if chosen.IsResumption {
 		parameters[operation.ParamResume] = "true"
@@ -74,7 +76,9 @@ func runRepair(ctx context.Context, s *step.Session, settings Settings, runOpera
 		outcome.Workflow = ""
 	case runs.IsNoController(err) && ctx.Err() == nil:
 		s.RecordEvent(ctx, network.EventWarning, "NoController", err.Error())
-		if token == 0 { // without a token, a controller that starts later would repeat the repair
+		// With the token 0, nothing would refuse the Workflow if a controller started it later. Running the repair in
+		// this process could then make it run twice.
+		if token == 0 {
 			outcome.Ending, outcome.Message, outcome.Failure = RepairFailed, description+" did not start: "+step.ErrorLine(err), err
 			return nil
 		}
@@ -100,9 +104,10 @@ func submitAndFollow(ctx context.Context, s *step.Session, runner runs.Runner, r
 		s.Log.Info("submitted a workflow", "workflow", submitted.Name, "repair", description, "reason", req.Parameters[operation.ParamReason])
 		s.RecordEvent(ctx, network.EventNormal, "Repairing", fmt.Sprintf("%s: submitted %s", description, submitted))
 	}
-	result, err := followRepair(ctx, s, runner, submitted, outcome.token, runs.FollowOptions{StartTimeout: startTimeout, OnPhaseChange: func(phase, progress string) {
+	logPhase := func(phase, progress string) {
 		s.Log.Info("waiting: repair", "workflow", submitted.Name, "phase", phase, "progress", progress)
-	}})
+	}
+	result, err := followRepair(ctx, s, runner, submitted, outcome.token, runs.FollowOptions{StartTimeout: startTimeout, OnPhaseChange: logPhase})
 	if err != nil {
 		return err
 	}
@@ -142,7 +147,8 @@ func repairRequest(networkName string, settings Settings, token int64, parameter
 	return req
 }
 
-// formatAfterToken formats the workflow parameter formatAfterToken. It is empty for a lock that was never acquired.
+// formatAfterToken formats the value of the Workflow parameter operation.ParamAfterToken. The value is empty if the
+// lock was never acquired.
 func formatAfterToken(token int64) string {
 	if token == 0 {
 		return ""

@@ -12,16 +12,17 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// maxRestartChecks bounds the chain nodes that one reconciliation checks. A sample is enough, because StatefulSets with
-// a pending template usually have the same change.
+// maxRestartChecks bounds the chain nodes that one reconciliation checks. A sample is enough, because the nodes usually
+// all wait for the same change of the pod template.
 const maxRestartChecks = 16
 
-// checkRestarts checks whether the chain nodes whose pod template has changed could restart, both after an eviction and
-// in a rolling restart. They may be unable to, because the tool that wrote the template may have pruned objects that
-// the running revision needs. Nodes without a pending template are not checked.
+// checkRestarts checks whether the chain nodes with a pending pod template (a template that their pod does not run yet)
+// could restart, both after an eviction and in a rolling restart. A restart can fail because the tool that wrote the
+// template has pruned objects, such as ConfigMaps, that the running revision needs. Other nodes are not checked.
 func checkRestarts(ctx context.Context, s *step.Session, workloads *workload.NodeStates) drift.RestartFailures {
 	var afterEviction, inRollingRestart []restartcheck.Restart
-	// A scheduling obstacle such as a cordon is temporary, and the other skipped checks only warn.
+	// Skip the scheduling check, because an obstacle such as a cordon is temporary. The other three checks never refuse
+	// a restart; they only warn.
 	skip := []restartcheck.CheckName{restartcheck.SchedulingCheck, restartcheck.LivenessCheck, restartcheck.DigestsCheck, restartcheck.UnguardedRestartsCheck}
 	nodes := s.DesiredNodes()
 	// Check followers (non-validator nodes) only if no validator has a pending template, so that a problem of a
@@ -30,13 +31,16 @@ func checkRestarts(ctx context.Context, s *step.Session, workloads *workload.Nod
 		nodes = plan.RunningFollowers(workloads)
 	}
 	for _, ordinal := range nodes {
-		if unit := workloads.ByOrdinal[ordinal]; unit.IsOutdated && !unit.HasUnobservedChange && len(afterEviction) < maxRestartChecks {
-			afterEviction = append(afterEviction, restartcheck.Restart{Ordinal: ordinal, Revision: unit.NextPodRevision, SkippedChecks: skip})
-			inRollingRestart = append(inRollingRestart, restartcheck.Restart{Ordinal: ordinal, Revision: unit.TemplateRevision, RollbackRevision: unit.PodRevision, SkippedChecks: skip})
+		if nodeState := workloads.ByOrdinal[ordinal]; nodeState.IsOutdated && !nodeState.HasUnobservedChange && len(afterEviction) < maxRestartChecks {
+			afterEviction = append(afterEviction, restartcheck.Restart{Ordinal: ordinal, Revision: nodeState.NextPodRevision, SkippedChecks: skip})
+			inRollingRestart = append(inRollingRestart,
+				restartcheck.Restart{Ordinal: ordinal, Revision: nodeState.TemplateRevision, RollbackRevision: nodeState.PodRevision, SkippedChecks: skip})
 		}
 	}
 	refusals := func(restarts []restartcheck.Restart) []restartcheck.Result {
-		return slices.DeleteFunc(s.RestartChecker(workloads).Report(ctx, restarts), func(r restartcheck.Result) bool { return r.Verdict != restartcheck.Refused })
+		return slices.DeleteFunc(s.RestartChecker(workloads).Report(ctx, restarts), func(r restartcheck.Result) bool {
+			return r.Verdict != restartcheck.Refused
+		})
 	}
 	return drift.RestartFailures{IfPodLost: refusals(afterEviction), IfRolled: refusals(inRollingRestart)}
 }

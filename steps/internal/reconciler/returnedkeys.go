@@ -22,12 +22,13 @@ import (
 )
 
 // When a validator's consensus key moves to another cluster, network or signer, Rollcall removes it from the old
-// Secret. A GitOps tool or a restore can put it back there. Such a returned key could sign a second time, so this file
-// searches for it and stops the workload that would load it.
+// Secret. A GitOps tool or a restore can put it back there; the key has then "returned". The validator could sign from
+// two places at once, so this file searches for returned keys and stops the workloads that would load them.
 
 // checkReturnedKeys searches for returned keys, stops the workloads that would load them, and records the condition
-// KeyReturned. It waits neither for the chain nor for the lock, because a run may last for hours, and one block
-// suffices for a double signature. While a run is in progress, the search covers fewer places.
+// KeyReturned. It waits neither for the chain nor for the network's lock: an operation can hold the lock for hours, and
+// one block suffices for a double signature. duringRun is true while an operation is running; the search then covers
+// fewer places.
 func checkReturnedKeys(ctx context.Context, s *step.Session, duringRun bool) error {
 	n := s.Network
 	found := keycopy.Search{Clients: s.Clients, Order: roster.LayoutOf(n), SkipWithoutStatefulSet: duringRun}.FindCopies(ctx, keycopy.ForbiddenLocations(n))
@@ -44,7 +45,7 @@ func checkReturnedKeys(ctx context.Context, s *step.Session, duringRun bool) err
 		lines = append(lines, line)
 	}
 	if incomplete := duringRun || len(found.ReadErrors) > 0; incomplete && network.KeyReturned(n) != "" {
-		return nil // the recorded copy may be in a place that was not read
+		return nil // keep the condition, because the copy that it reports may be in a place that was not searched
 	}
 	if len(lines) > 0 {
 		lines = append(lines, keycopy.RemovalAdvice)
@@ -93,9 +94,10 @@ func stopFormerWorkload(ctx context.Context, s *step.Session, keyCopy keycopy.Co
 		return err
 	}
 	stop := workload.Fence
-	// Normally the StatefulSet is also fenced: it gets a scheduling gate, so that its pod cannot start again. There are
-	// two exceptions. If it is the template for new StatefulSets, they would inherit the gate. If a move with a remote
-	// signer is in progress, a rollback of that move must be able to start the pod.
+	// workload.Fence scales the StatefulSet to zero and adds a scheduling gate, so that its pod cannot start again.
+	// workload.Stop omits the gate, which is necessary in two cases. If spec.workload.template is set, new StatefulSets
+	// may be copied from this StatefulSet, and would inherit the gate. If a validator with a remote signer is being
+	// moved, a rollback of that move must be able to start the pod.
 	if move := network.ClusterMoveOf(n, keyCopy.Ordinal); n.Spec.Workload.Template != "" || move != nil && move.RemoteSigner {
 		stop = workload.Stop
 	}
@@ -116,8 +118,8 @@ func isInFormerLocation(n *v1alpha1.ValidatorNetwork, keyCopy keycopy.Copy) bool
 	return movedOut && keycopy.ForbiddenLocations(n)[keyCopy.Cluster][keyCopy.Ordinal] != ""
 }
 
-// confirmStopStillNeeded checks immediately before the write that the StatefulSet must still be stopped. It replaces the
-// check of the lock, which this process does not hold.
+// confirmStopStillNeeded checks immediately before the write that the StatefulSet must still be stopped. Other writers
+// check at this point that they still hold the lock, but this process holds no lock.
 func confirmStopStillNeeded(ctx context.Context, s *step.Session, keyCopy keycopy.Copy) error {
 	n, err := s.Store.Get(ctx)
 	if err != nil {

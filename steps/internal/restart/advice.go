@@ -26,21 +26,22 @@ import (
 func (r *Runner) failureAdvice(ctx context.Context, ordinals roster.Ordinals, err error) remedy.Advice {
 	firstOrdinal, names := ordinals[0], r.session.Layout.Names(ordinals)
 	record := r.PendingTransition(firstOrdinal)
-	var unit workload.NodeState
-	units, listErr := r.session.Workload.List(ctx)
+	var nodeState workload.NodeState
+	nodeStates, listErr := r.session.Workload.List(ctx)
 	if listErr == nil {
-		unit = units.ByOrdinal[firstOrdinal]
+		nodeState = nodeStates.ByOrdinal[firstOrdinal]
 	}
 	switch {
 	case !r.Baselines.AdviceFor(err).IsEmpty():
 		return r.Baselines.AdviceFor(err)
-	case errors.Is(err, errWrongRevision) && unit.GitOps.Tool != "":
+	case errors.Is(err, errWrongRevision) && nodeState.GitOps.Tool != "":
 		return remedy.New("%s keeps replacing the pod template; %s in Git, then run: %s%s",
-			unit.DescribeOtherWriter(), remedy.FixTemplate.WithText("revert the template"), remedy.Roll(names...), r.unjailAdvice(ordinals))
+			nodeState.DescribeOtherWriter(), remedy.FixTemplate.WithText("revert the template"), remedy.Roll(names...), r.unjailAdvice(ordinals))
 	case errors.Is(err, errPrivateKeyMissing) && transition.TraitsOf(record).ChangesKey:
 		return remedy.New("%s, and run: %s", remedy.SupplyNewKey.WithText("restore the private key of the rotation in the Secret"),
 			remedy.Roll(names...))
-	case errors.Is(err, errPrivateKeyMissing) && r.LastCensus != nil && r.LastCensus.IsHalted(): // a rolling restart and a key handover both need a running chain
+	// On a halted chain, advise a recovery, because a rolling restart and a key handover both need a running chain.
+	case errors.Is(err, errPrivateKeyMissing) && r.LastCensus != nil && r.LastCensus.IsHalted():
 		return remedy.New("%s, and run: %s", remedy.RestoreKey.WithText("restore the private key"), remedy.Recover())
 	case errors.Is(err, errPrivateKeyMissing):
 		return remedy.New("%s and run %s, or move the key: %s",
@@ -48,30 +49,30 @@ func (r *Runner) failureAdvice(ctx context.Context, ordinals roster.Ordinals, er
 	case len(ordinals.Without(r.unscheduledNodes)) == 0:
 		return remedy.New("make a Kubernetes node available for the pod, for example with %s; %s",
 			remedy.Kubectl("uncordon NODE"), remedy.Wait.WithText("reconcile then completes the restart"))
-	case workload.UnpullableImage(unit.Pod) != "":
-		return remedy.New("%s; then run: %s%s", workload.PullFailureAdvice(workload.UnpullableImage(unit.Pod)), remedy.Roll(names...),
+	case workload.UnpullableImage(nodeState.Pod) != "":
+		return remedy.New("%s; then run: %s%s", workload.PullFailureAdvice(workload.UnpullableImage(nodeState.Pod)), remedy.Roll(names...),
 			r.unjailAdvice(ordinals))
-	case census.ExitedWithWrongAppHash(unit.Pod): // no restart fixes a wrong app hash
+	case census.ExitedWithWrongAppHash(nodeState.Pod): // no restart fixes a wrong app hash
 		return remedy.New("its app hash differs from the chain's; check its binary and settings, then replace its data: %s",
 			remedy.Resync(r.session.Layout.Name(firstOrdinal)))
-	case r.hasMissedUpgrade(unit.Pod):
-		return r.upgradeAdvice(unit)
-	case gate.DescribeMovedTag(record, unit.Pod) != "":
-		return remedy.New("%s; %s, then run: %s", gate.DescribeMovedTag(record, unit.Pod),
-			restoreImageAdvice(r.session, firstOrdinal, record, unit.Pod), remedy.Roll(names...))
+	case r.hasMissedUpgrade(nodeState.Pod):
+		return r.upgradeAdvice(nodeState)
+	case gate.DescribeMovedTag(record, nodeState.Pod) != "":
+		return remedy.New("%s; %s, then run: %s", gate.DescribeMovedTag(record, nodeState.Pod),
+			restoreImageAdvice(r.session, firstOrdinal, record, nodeState.Pod), remedy.Roll(names...))
 	}
 	return remedy.New("if the chain data is damaged, run %s; otherwise %s, then run: %s%s",
-		remedy.Resync(r.session.Layout.Name(firstOrdinal)), r.adviceForUnknownCause(ctx, units, firstOrdinal, unit),
+		remedy.Resync(r.session.Layout.Name(firstOrdinal)), r.adviceForUnknownCause(ctx, nodeStates, firstOrdinal, nodeState),
 		remedy.Roll(names...), r.unjailAdvice(ordinals))
 }
 
 // adviceForUnknownCause returns the advice for a node whose failure has no known cause.
-func (r *Runner) adviceForUnknownCause(ctx context.Context, units *workload.NodeStates, ordinal int, unit workload.NodeState) remedy.Advice {
+func (r *Runner) adviceForUnknownCause(ctx context.Context, nodeStates *workload.NodeStates, ordinal int, nodeState workload.NodeState) remedy.Advice {
 	record, genericAdvice := r.PendingTransition(ordinal), remedy.FixNode.WithText("fix the cause").Advice()
-	ranBefore := transition.TraitsOf(record).IsRollback || record.FromRevision == record.ToRevision
+	revisionRanBefore := transition.TraitsOf(record).IsRollback || record.FromRevision == record.ToRevision
 	switch {
-	case ranBefore && unit.PodRevision == record.ToRevision && unit.Pod != nil:
-		return remedy.New("%s%s", genericAdvice, describeReferencedSettings(ctx, r.session, units, ordinal))
+	case revisionRanBefore && nodeState.PodRevision == record.ToRevision && nodeState.Pod != nil:
+		return remedy.New("%s%s", genericAdvice, describeReferencedSettings(ctx, r.session, nodeStates, ordinal))
 	case transition.TraitsOf(record).IsRollback:
 		return remedy.FixTemplate.WithText("fix the pod template").Advice()
 	}
@@ -80,7 +81,7 @@ func (r *Runner) adviceForUnknownCause(ctx context.Context, units *workload.Node
 
 // restoreImageAdvice returns the advice that gives a node the image from before its restart.
 func restoreImageAdvice(session *step.Session, ordinal int, record *v1alpha1.Transition, pod *corev1.Pod) remedy.Advice {
-	if !strings.Contains(record.Before.ImageID, "@") { // an image that was imported has no digest in a registry
+	if !strings.Contains(record.Before.ImageID, "@") { // an image that was loaded directly onto the Kubernetes node has no registry digest
 		return remedy.Text("give the tag to the previous image again")
 	}
 	return remedy.New("return to the previous image with %s",
@@ -90,9 +91,9 @@ func restoreImageAdvice(session *step.Session, ordinal int, record *v1alpha1.Tra
 
 // describeReferencedSettings lists the ConfigMaps and Secrets that a pod references. They are the likely cause if a
 // node fails with a revision that worked before.
-func describeReferencedSettings(ctx context.Context, session *step.Session, units *workload.NodeStates, ordinal int) string {
+func describeReferencedSettings(ctx context.Context, session *step.Session, nodeStates *workload.NodeStates, ordinal int) string {
 	const maxNames = 5
-	pod, err := session.RestartChecker(units).PodFromRevision(ctx, ordinal, units.ByOrdinal[ordinal].PodRevision)
+	pod, err := session.RestartChecker(nodeStates).PodFromRevision(ctx, ordinal, nodeStates.ByOrdinal[ordinal].PodRevision)
 	if err != nil {
 		return ""
 	}

@@ -20,31 +20,33 @@ import (
 // signer connects within seconds. The kubelet restarts the container immediately, then after 10 seconds, and then
 // doubles the delay up to 5 minutes. Only a new pod resets the delay.
 
-// restartsBeforeLongBackOff is the number of restarts that the kubelet makes about as fast as a new pod would start.
+// restartsBeforeLongBackOff is the number of container restarts with a short delay. From the next restart on, replacing
+// the pod is faster than waiting for the kubelet.
 const restartsBeforeLongBackOff = 2
 
 // ResetBackOff is called on each poll of the wait for a remote signer. If the node has exited for lack of that signer,
-// and faces a long back-off, ResetBackOff adds the replacement of its pod to effects. The caller applies effects after
+// and faces a long back-off, ResetBackOff adds the replacement of its pod to podActions, which the caller applies after
 // the poll. Such a node does not vote, so the deletion needs no quorum check.
 //
 // If the pod cannot be replaced, warn receives the reason. The kubelet then still restarts the node, only later.
-func (r *Runner) ResetBackOff(ctx context.Context, snapshot *census.Census, ordinal int, effects *gate.PodActions, warn func(remedy.Advice)) {
-	unit := snapshot.NodeStates.ByOrdinal[ordinal]
-	if unit.Pod == nil {
-		effects.StartDelayedPodsOf = snapshot.NodeStates // lets the caller create a pod that the policy OrderedReady is blocking
+func (r *Runner) ResetBackOff(ctx context.Context, snapshot *census.Census, ordinal int, podActions *gate.PodActions, warn func(remedy.Advice)) {
+	nodeState := snapshot.NodeStates.ByOrdinal[ordinal]
+	if nodeState.Pod == nil {
+		podActions.StartDelayedPodsOf = snapshot.NodeStates // lets the caller create a pod that the policy OrderedReady blocks
 		return
 	}
-	if !inLongBackOff(unit.Pod) || snapshot.Get(ordinal).Node != nil || !r.exitedWithoutSigner(ctx, unit.Pod) {
+	// Node is not nil if the chain node responds to queries.
+	if !inLongBackOff(nodeState.Pod) || snapshot.Get(ordinal).Node != nil || !r.exitedWithoutSigner(ctx, nodeState.Pod) {
 		return
 	}
-	effects.Restart = func(ctx context.Context) error {
+	podActions.Restart = func(ctx context.Context) error {
 		err := r.checkPodReplaceable(ctx, snapshot.NodeStates, ordinal)
 		if err == nil {
-			r.session.Log.Info("replacing pod " + unit.Pod.Name + " to reset the kubelet's restart back-off")
+			r.session.Log.Info("replacing pod " + nodeState.Pod.Name + " to reset the kubelet's restart back-off")
 			err = r.Stop(ctx, redialRequest(snapshot.NodeStates, ordinal, snapshot.TakenAt))
 		}
 		if errors.Is(err, workload.ErrChecksExpired) || fault.HasCode(err, fault.Refused) || fault.HasCode(err, fault.Config) {
-			warn(remedy.New("pod %s stays in the kubelet's restart back-off: %s", unit.Pod.Name, step.ErrorAdvice(err)))
+			warn(remedy.New("pod %s stays in the kubelet's restart back-off: %s", nodeState.Pod.Name, step.ErrorAdvice(err)))
 			return nil
 		}
 		return err
@@ -72,13 +74,14 @@ func (r *Runner) exitedWithoutSigner(ctx context.Context, pod *corev1.Pod) bool 
 	return err == nil && reportsMissingSigner(log)
 }
 
-// checkPodReplaceable returns an error if the pod could not be replaced by an identical pod without a private key.
-func (r *Runner) checkPodReplaceable(ctx context.Context, units *workload.NodeStates, ordinal int) error {
-	if err := r.checkRedialPossible(ctx, units, ordinal); err != nil {
+// checkPodReplaceable returns an error unless the pod can be replaced by an identical pod, and the new pod would get no
+// private key.
+func (r *Runner) checkPodReplaceable(ctx context.Context, nodeStates *workload.NodeStates, ordinal int) error {
+	if err := r.checkRedialPossible(ctx, nodeStates, ordinal); err != nil {
 		return err
 	}
-	if err := workload.DryRunCreateBlockedPods(ctx, r.session.Clients, units); err != nil {
+	if err := workload.DryRunCreateBlockedPods(ctx, r.session.Clients, nodeStates); err != nil {
 		return err
 	}
-	return r.session.Workload.DryRunRestart(ctx, units.ByOrdinal[ordinal].Pod)
+	return r.session.Workload.DryRunRestart(ctx, nodeStates.ByOrdinal[ordinal].Pod)
 }

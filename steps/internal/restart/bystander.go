@@ -21,8 +21,8 @@ import (
 // is evicted in that time also gets the untested template. The validator of such a pod is a "bystander". A transition
 // is the record of an unfinished restart in the ValidatorNetwork's status.
 
-// RecordBystanders writes a transition for each bystander in the consensus set, so that the bystander is verified or
-// rolled back before it is jailed. It returns those bystanders.
+// RecordBystanders writes a transition for each bystander in the consensus set that has not signed from its new pod, so
+// that the bystander is verified or rolled back before it is jailed. It returns those bystanders.
 func (r *Runner) RecordBystanders(ctx context.Context, snapshot *census.Census, batch roster.Ordinals) (roster.Ordinals, error) {
 	trial := r.findTrialTransition(batch)
 	if trial == nil || control.Disabled("extend-trial") {
@@ -31,16 +31,16 @@ func (r *Runner) RecordBystanders(ctx context.Context, snapshot *census.Census, 
 	trialStart := snapshot.TakenAt.Add(-time.Duration(snapshot.Height-trial.Height+1) * snapshot.BlockInterval)
 	found := map[int]*v1alpha1.Transition{}
 	for _, ordinal := range r.session.DesiredNodes() {
-		unit := snapshot.NodeStates.ByOrdinal[ordinal]
-		// The last commits still show the signatures of the previous pod. A new pod that has not started would
-		// therefore seem to have signed, and is checked separately.
+		nodeState := snapshot.NodeStates.ByOrdinal[ordinal]
+		// The last commits can still show the signatures of the previous pod. A new pod that has not started would
+		// therefore seem to have signed, so notStarted covers that case.
 		inSet := snapshot.Get(ordinal) != nil && snapshot.Get(ordinal).SetEntry != nil
-		notStarted := unit.Pod != nil && workload.StartedAt(unit.Pod).IsZero()
+		notStarted := nodeState.Pod != nil && workload.StartedAt(nodeState.Pod).IsZero()
 		unproven := gate.HasNotSignedSinceStart(snapshot, ordinal) || inSet && notStarted
-		if unit.PodRevision != trial.ToRevision || r.PendingTransition(ordinal) != nil {
+		if nodeState.PodRevision != trial.ToRevision || r.PendingTransition(ordinal) != nil {
 			continue
 		}
-		if !unproven || unit.Pod.CreationTimestamp.Time.Before(trialStart) {
+		if !unproven || nodeState.Pod.CreationTimestamp.Time.Before(trialStart) {
 			continue
 		}
 		found[ordinal] = bystanderTransition(trial)
@@ -64,9 +64,10 @@ func (r *Runner) findTrialTransition(batch roster.Ordinals) *v1alpha1.Transition
 	return nil
 }
 
-// mayTemplateHaveHaltedChain reports whether the new template may be why the chain has halted. That is the case if the
-// template has reached bystanders, or if the pods that are down do not explain the halt. If the batch has only one
-// node, the template is suspected only if that node has not signed, and no other cause is known.
+// mayTemplateHaveHaltedChain reports whether the new template may be why the chain has halted. The template is always
+// suspected if it has reached bystanders. Otherwise it is suspected if the batch's nodes run, no upgrade was missed,
+// and the validators that are down have too little power to explain the halt. For a batch of one node, two further
+// conditions apply: that node has not signed from its new pod, and the diagnosis finds no other cause.
 func (r *Runner) mayTemplateHaveHaltedChain(ctx context.Context, batch roster.Ordinals) (bool, error) {
 	if r.findTrialTransition(batch) == nil {
 		return false, nil
@@ -75,7 +76,7 @@ func (r *Runner) mayTemplateHaveHaltedChain(ctx context.Context, batch roster.Or
 	if err != nil || len(bystanders) > 0 || slices.ContainsFunc(batch, r.isBystander) {
 		return err == nil, err
 	}
-	units, err := r.ListNodeStates(ctx)
+	nodeStates, err := r.ListNodeStates(ctx)
 	isSingleNode := len(batch) == 1
 	neverSignedAtHalt := isSingleNode && r.LastCensus != nil &&
 		r.LastCensus.IsHalted() && gate.HasNotSignedSinceStart(r.LastCensus, batch[0])
@@ -87,8 +88,11 @@ func (r *Runner) mayTemplateHaveHaltedChain(ctx context.Context, batch roster.Or
 	if causedBy(census.CauseMissedUpgrade) || isSingleNode && !causedBy(census.CauseUnknown) {
 		return false, nil
 	}
-	started := r.NodeStatuses(ctx, nil, batch) // a pod need not become ready on a halted chain
-	down := slices.DeleteFunc(slices.Clone(r.session.DesiredValidators), func(o int) bool { return workload.IsReady(units.ByOrdinal[o].Pod) || started[o].Height > 0 })
+	// On a halted chain, a working pod may never become ready. A node that reports a height therefore counts as running.
+	statuses := r.NodeStatuses(ctx, nil, batch)
+	down := slices.DeleteFunc(slices.Clone(r.session.DesiredValidators), func(o int) bool {
+		return workload.IsReady(nodeStates.ByOrdinal[o].Pod) || statuses[o].Height > 0
+	})
 	return !slices.ContainsFunc(down, batch.Has) && !plan.HaveThirdOfPower(r.session.Network, down, r.session.DesiredValidators), nil
 }
 
@@ -106,31 +110,35 @@ func bystanderTransition(trial *v1alpha1.Transition) *v1alpha1.Transition {
 	}
 }
 
-// findFailedBystanders returns the validators that got the revision of a failed trial, have no transition yet, and do
-// not sign.
+// findFailedBystanders returns the nodes that got the revision of a failed trial, have no transition yet, and are not
+// known to work with that revision.
 func (r *Runner) findFailedBystanders(ctx context.Context, failed roster.Ordinals) (found roster.Ordinals, err error) {
 	trial := r.findTrialTransition(failed)
 	if trial == nil {
 		return nil, nil
 	}
-	units, err := r.ListNodeStates(ctx)
+	nodeStates, err := r.ListNodeStates(ctx)
 	if err != nil {
 		return nil, err
 	}
 	snapshot, _ := r.TakeCensus(ctx) // if the chain cannot be observed, only the pods' readiness is evidence
 	noSignerHasRevision := snapshot != nil && !slices.ContainsFunc(snapshot.AllNodes(), func(validator census.Validator) bool {
-		return validator.SetEntry != nil && units.ByOrdinal[validator.Ordinal].PodRevision == trial.ToRevision &&
+		return validator.SetEntry != nil && nodeStates.ByOrdinal[validator.Ordinal].PodRevision == trial.ToRevision &&
 			!gate.HasNotSignedSinceStart(snapshot, validator.Ordinal)
 	})
 	for _, ordinal := range r.session.DesiredNodes().Union(r.session.Layout.Followers()) {
-		unit := units.ByOrdinal[ordinal]
-		// A node outside the consensus set cannot show that it signs. It is rolled back too, because it would otherwise
-		// be staked or unjailed later with the failed revision.
+		nodeState := nodeStates.ByOrdinal[ordinal]
+		// A validator outside the consensus set cannot show that it signs. Unless another validator signs with the
+		// revision, it is rolled back too, because it would otherwise be staked or unjailed later with the failed
+		// revision.
 		cannotBeVerified := noSignerHasRevision && !roster.IsFollower(ordinal) &&
 			snapshot.Get(ordinal) != nil && snapshot.Get(ordinal).SetEntry == nil &&
 			(!snapshot.Get(ordinal).HasMovedKey() || gate.AwaitsIncomingKey(r.session, ordinal))
-		if unit.PodRevision == trial.ToRevision && r.PendingTransition(ordinal) == nil &&
-			(!workload.IsReady(unit.Pod) || gate.HasNotSignedSinceStart(snapshot, ordinal) && !slices.Contains(r.signingPods, unit.Pod.UID) || cannotBeVerified) {
+		if nodeState.PodRevision != trial.ToRevision || r.PendingTransition(ordinal) != nil {
+			continue
+		}
+		if !workload.IsReady(nodeState.Pod) || cannotBeVerified ||
+			gate.HasNotSignedSinceStart(snapshot, ordinal) && !slices.Contains(r.signingPods, nodeState.Pod.UID) {
 			found = append(found, ordinal)
 		}
 	}
@@ -150,8 +158,9 @@ func (r *Runner) recordFailedBystanders(ctx context.Context, failed roster.Ordin
 	return found, r.BeginTransitions(ctx, transitions)
 }
 
-// rememberSigningPod records that a pod was seen to sign. The last commits may stop showing that, because the restart
-// of a peer can keep the pod from voting for a while.
+// rememberSigningPod records that a pod was seen to sign. Its signatures can later disappear from the last commits,
+// because the restart of a peer can keep the pod from voting for a while. A node that shares a signer with other nodes
+// is not recorded, because the signatures may be theirs.
 func (r *Runner) rememberSigningPod(validator *census.Validator) {
 	if validator != nil && validator.SetEntry != nil &&
 		validator.Pod != nil && !validator.SharesSigner {

@@ -9,9 +9,10 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
-// jailDeadlineError returns the error for a restarted node that does not work yet, when a validator is about to be
-// jailed for that reason. The validator at risk is the node's own, or a validator that reaches the chain only through
-// the node (record.Dependents). It returns nil if no validator misses blocks because of the node.
+// jailDeadlineError returns the error for a restarted node that does not work yet, when that is about to get a
+// validator jailed. Two kinds of validators can be at risk: the validator that runs on the node, and the validators in
+// record.Dependents, whose only connection to the chain goes through the node. The result is nil if no dependent misses
+// blocks and the node's own validator is not in the consensus set.
 //
 // remainingStep describes what the node still has to do, such as "to sync".
 func (r *Runner) jailDeadlineError(snapshot *census.Census, validator *census.Validator, record *v1alpha1.Transition, remainingStep string) error {

@@ -15,8 +15,9 @@ import (
 const (
 	// diagnosisInterval is how often a wait on a halted chain repeats the diagnosis.
 	diagnosisInterval = 20 * time.Second
-	// haltTimeout is how long a run keeps the network's lock while it only waits for a halted chain. A lost node may
-	// return in that time. After it, the run ends, because the operation that fixes the halt needs the lock.
+	// haltTimeout is how long a run (one execution of an operation) keeps the network's lock while it only waits for a
+	// halted chain. A lost node may return in that time. Afterwards the run ends, because the operation that fixes the
+	// halt needs the lock.
 	haltTimeout = 2 * time.Minute
 )
 
@@ -30,9 +31,9 @@ type haltMonitor struct {
 	confirmedStuckPods []types.UID
 }
 
-// update updates the diagnosis. It returns the cause of the halt for the progress log, and how long the run has had
-// no work in progress. busy is true while the run's own work may still end the halt.
-func (m *haltMonitor) update(ctx context.Context, g *Runner, halted, busy bool) (cause string, idle time.Duration) {
+// update repeats the diagnosis if that is due. It returns the cause of the halt for the progress log, and how long the
+// run has had no work in progress. busy is true while the run's own work may still end the halt.
+func (m *haltMonitor) update(ctx context.Context, runner *Runner, halted, busy bool) (cause string, idle time.Duration) {
 	if !halted {
 		*m = haltMonitor{}
 		return "", 0
@@ -44,7 +45,7 @@ func (m *haltMonitor) update(ctx context.Context, g *Runner, halted, busy bool) 
 	if time.Since(m.diagnosedAt) > diagnosisInterval {
 		previouslyStuck := m.suspectedStuckPods()
 		m.diagnosis, m.diagnosedAt = nil, time.Now()
-		if diagnosis, err := g.session.DiagnoseHalt(ctx); err == nil && diagnosis.Cause != census.CauseUnknown {
+		if diagnosis, err := runner.session.DiagnoseHalt(ctx); err == nil && diagnosis.Cause != census.CauseUnknown {
 			m.diagnosis = diagnosis
 		}
 		m.confirmedStuckPods = slices.DeleteFunc(previouslyStuck, func(pod types.UID) bool { return !slices.Contains(m.suspectedStuckPods(), pod) })

@@ -11,22 +11,23 @@ import (
 )
 
 // This file handles the restart of a validator that the quorum needs. The chain halts during such a restart (a
-// "pause"), so the user must allow it with --allow-pause. Two rules differ from other restarts. A lasting halt counts
-// as a failure of the new pod, because no other evidence is available. And the deadline is a time, because the height
-// does not advance.
+// "pause"), so the user must allow it with --allow-pause. Two rules differ from other restarts. First, a lasting halt
+// counts as a failure of the new pod, because no other evidence is available. Second, the deadline is a duration and
+// not a block height, because the height does not advance.
 
-// isOnlyCauseOfHalt reports whether the restarted validators are the only reason why the chain produces no blocks. It
-// ignores the readiness of the other validators, because a readiness probe may depend on blocks or peers.
-func (r *Runner) isOnlyCauseOfHalt(units *workload.NodeStates, restarted roster.Ordinals) bool {
+// isOnlyCauseOfHalt reports whether the user has allowed a pause for these restarts, and the other validators that are
+// down could not halt the chain by themselves. If the chain is halted, the restarts are then the only cause. A pod that
+// is merely not ready does not count as down, because a readiness probe may depend on blocks or peers.
+func (r *Runner) isOnlyCauseOfHalt(nodeStates *workload.NodeStates, restarted roster.Ordinals) bool {
 	if !slices.ContainsFunc(restarted, r.IsChainPauseAccepted) || control.Disabled("pause-rollback") {
 		return false
 	}
 	var totalPower, downPower int64
 	for _, member := range r.session.Network.Status.Roster {
 		o := int(member.Ordinal)
-		pod := units.ByOrdinal[o].Pod
+		pod := nodeStates.ByOrdinal[o].Pod
 		totalPower += member.Power
-		if units.Layout.ValidatorsOf(restarted).Has(o) {
+		if nodeStates.Layout.ValidatorsOf(restarted).Has(o) {
 			continue
 		}
 		gone := pod == nil || pod.DeletionTimestamp != nil

@@ -50,24 +50,25 @@ type prover struct {
 	*Runner
 	*gate.Verifier
 	allNodes            roster.Ordinals // the batch, and other validators that got its template by accident
-	unprovenNodes       roster.Ordinals // not proven yet
-	rejectedSettingsErr error           // a node refused its changed settings
+	unprovenNodes       roster.Ordinals // the nodes of allNodes that are not proven yet
+	rejectedSettingsErr error           // set if a node has rejected its new settings, and runs with the previous settings
 	failingSince        time.Time       // since when a pod has been failing while no block is produced
 	allJailedBefore     bool            // every unproven validator was jailed before its restart
 	noBlocksVisible     bool            // at the last poll, the chain was halted or no node reported its state
 	makesProgress       bool            // at the last poll, a node made progress or was being reconnected
-	batchHaltsChain     bool            // at the last poll, the batch was the only reason for missing blocks
+	batchHaltsChain     bool            // at the last poll, only the batch could explain a halt; see isOnlyCauseOfHalt
 	nodesInTrial        roster.Ordinals // nodes that have signed, but must still stay ready for their trial period
-	trialEnd            time.Time
+	trialEnd            time.Time       // the end of the trial period that began last
 	options             ProofOptions
 	starts              *gate.StartTracker
 	haltMonitor         haltMonitor
 	lastPods            map[int]*corev1.Pod // the pods at the last poll, by ordinal
 }
 
-// Prove waits until the validators' new pods sign. It returns the validators that are proven, those that are not,
-// and the cause. Both lists may include validators that got the new template by accident (see RecordBystanders). An error
-// is also returned if a node is proven, but has fallen back to its previous settings.
+// Prove waits until the validators' new pods sign. It returns the validators that are proven, those that are not, and
+// why the wait has failed. Both lists may include validators that got the new template by accident (see
+// RecordBystanders). err is also set if all nodes are proven, but a node has rejected its new settings and runs with
+// the previous settings.
 func (r *Runner) Prove(ctx context.Context, ordinals roster.Ordinals, options ProofOptions) (proven, unproven roster.Ordinals, err error) {
 	p := &prover{Runner: r, Verifier: gate.NewVerifier(r.session, r.Timeouts), allNodes: ordinals, unprovenNodes: ordinals, options: options}
 	p.starts = r.NewStartTracker(p.Verifier)
@@ -96,37 +97,38 @@ func (p *prover) startedNodes() roster.Ordinals {
 	})
 }
 
-func (p *prover) poll(ctx context.Context, pulse *step.BlockMonitor, effects *gate.PodActions) (_ step.PollResult, err error) {
-	if p.options.MoreRestarts != nil && pulse.IsHaltSuspected() {
-		if err := p.extendBatch(ctx, effects); err != nil {
+// poll checks the unproven nodes once. It adds any change of pods to podActions, which the caller applies afterwards.
+func (p *prover) poll(ctx context.Context, blockMonitor *step.BlockMonitor, podActions *gate.PodActions) (_ step.PollResult, err error) {
+	if p.options.MoreRestarts != nil && blockMonitor.IsHaltSuspected() {
+		if err := p.extendBatch(ctx, podActions); err != nil {
 			return step.Failed(err), nil
 		}
-		if effects.EnlargeBatch != nil {
+		if podActions.EnlargeBatch != nil {
 			return step.Waiting("the restart of further validators"), nil
 		}
 	}
 	snapshot, censusErr := p.TakeCensus(ctx, p.unprovenNodes...)
-	var units *workload.NodeStates
+	var nodeStates *workload.NodeStates
 	switch {
 	case censusErr == nil:
-		units = snapshot.NodeStates
+		nodeStates = snapshot.NodeStates
 	case !fault.HasCode(censusErr, fault.Transient):
 		return step.PollResult{}, censusErr
 	default: // the pods may show why no node responds
-		if units, err = p.session.Workload.List(ctx); err != nil {
+		if nodeStates, err = p.session.Workload.List(ctx); err != nil {
 			return step.PollResult{}, err
 		}
 	}
-	effects.StartDelayedPodsOf, p.lastPods = units, units.Pods()
-	p.noBlocksVisible, p.batchHaltsChain = censusErr != nil || pulse.IsHaltSuspected(), p.isOnlyCauseOfHalt(units, p.unprovenNodes)
-	if podOutcome, err := p.checkPods(ctx, units); err != nil || podOutcome.EndsWait() {
+	podActions.StartDelayedPodsOf, p.lastPods = nodeStates, nodeStates.Pods()
+	p.noBlocksVisible, p.batchHaltsChain = censusErr != nil || blockMonitor.IsHaltSuspected(), p.isOnlyCauseOfHalt(nodeStates, p.unprovenNodes)
+	if podOutcome, err := p.checkPods(ctx, nodeStates); err != nil || podOutcome.EndsWait() {
 		return podOutcome, err
 	}
-	startOutcome, err := p.checkStartProgress(ctx, pulse, snapshot, units, effects)
+	startOutcome, err := p.checkStartProgress(ctx, blockMonitor, snapshot, nodeStates, podActions)
 	if err != nil || startOutcome.EndsWait() {
 		return startOutcome, err
 	}
-	if failure := p.checkWaitOnHaltedChain(ctx, pulse); failure != nil {
+	if failure := p.checkWaitOnHaltedChain(ctx, blockMonitor); failure != nil {
 		return step.Failed(failure), nil
 	}
 	if snapshot == nil {
@@ -145,30 +147,32 @@ func (p *prover) poll(ctx context.Context, pulse *step.BlockMonitor, effects *ga
 // checkStartProgress reports the progress of nodes that are starting, finds nodes that have no peers or are stuck in a
 // consensus round, and diagnoses a halt. snapshot is nil if no node responded.
 func (p *prover) checkStartProgress(
-	ctx context.Context, pulse *step.BlockMonitor, snapshot *census.Census, units *workload.NodeStates, effects *gate.PodActions,
+	ctx context.Context, blockMonitor *step.BlockMonitor, snapshot *census.Census, nodeStates *workload.NodeStates, podActions *gate.PodActions,
 ) (outcome step.PollResult, _ error) {
-	started := slices.DeleteFunc(slices.Clone(p.unprovenNodes), func(o int) bool { return gate.OldPodStillExists(units.ByOrdinal[o], p.PendingTransition(o)) })
-	nodes := p.NodeStatuses(ctx, snapshot, started)
-	if err := p.Baselines.CheckDataSurvived(ctx, units, nodes, started); err != nil {
+	replaced := slices.DeleteFunc(slices.Clone(p.unprovenNodes), func(o int) bool {
+		return gate.OldPodStillExists(nodeStates.ByOrdinal[o], p.PendingTransition(o))
+	})
+	nodes := p.NodeStatuses(ctx, snapshot, replaced)
+	if err := p.Baselines.CheckDataSurvived(ctx, nodeStates, nodes, replaced); err != nil {
 		return p.Baselines.PollOutcome(err)
 	}
 	inTrialPeriod := time.Now().Before(p.trialEnd) || p.NeedsMoreBlocks(p.unprovenNodes)
-	starting := p.starts.ObserveProgress(units, nodes, started) && !p.allJailedBefore
+	starting := p.starts.ObserveProgress(nodeStates, nodes, replaced) && !p.allJailedBefore
 	progress := starting || inTrialPeriod && !p.noBlocksVisible
 	allResponding := len(nodes) == len(p.unprovenNodes)
 	p.redials.inProgress = false
-	if halted := pulse.IsHaltSuspected() || snapshot == nil; halted || allResponding {
-		outcome.WaitingFor = p.Reconnect(ctx, units, p.unprovenNodes, halted, effects)
+	if halted := blockMonitor.IsHaltSuspected() || snapshot == nil; halted || allResponding {
+		outcome.WaitingFor = p.Reconnect(ctx, nodeStates, p.unprovenNodes, halted, podActions)
 	}
 	p.makesProgress = progress || p.redials.inProgress
 	// If the batch itself halts the chain, a node that has responded once keeps counting as responding. Otherwise each
-	// failed query would reset the timeout, and the restart would never be rolled back.
-	allResponding = allResponding || p.batchHaltsChain && p.starts.AllResponded(units, p.unprovenNodes)
-	diagnosis, idle := p.haltMonitor.update(ctx, p.Runner, pulse.IsHaltSuspected(), !allResponding || p.makesProgress)
+	// failed query would reset the idle time below, and the restart would never be rolled back.
+	allResponding = allResponding || p.batchHaltsChain && p.starts.AllResponded(nodeStates, p.unprovenNodes)
+	diagnosis, idle := p.haltMonitor.update(ctx, p.Runner, blockMonitor.IsHaltSuspected(), !allResponding || p.makesProgress)
 	switch {
-	case p.requestStuckNodeRestart(ctx, units, effects):
+	case p.requestStuckNodeRestart(ctx, nodeStates, podActions):
 		p.makesProgress, p.haltMonitor.idleSince = true, time.Now()
-	case p.options.Abort != nil:
+	case p.options.Abort != nil: // Abort replaces the two timeouts below
 	case p.batchHaltsChain && idle > p.pauseTimeout():
 		outcome.Failure = fault.New(fault.TimedOut, "the node of %s responds, but blocks did not resume within %s", p.JoinNames(p.unprovenNodes),
 			p.pauseTimeout())
@@ -182,7 +186,7 @@ func (p *prover) checkStartProgress(
 // checkSignatures removes the proven validators from unprovenNodes, and returns what the other validators still have to
 // do.
 func (p *prover) checkSignatures(ctx context.Context, snapshot *census.Census) (step.PollResult, error) {
-	units := snapshot.NodeStates
+	nodeStates := snapshot.NodeStates
 	bystanders, err := p.RecordBystanders(ctx, snapshot, p.unprovenNodes)
 	if err != nil {
 		return step.PollResult{}, err
@@ -194,7 +198,7 @@ func (p *prover) checkSignatures(ctx context.Context, snapshot *census.Census) (
 	for _, ordinal := range p.unprovenNodes {
 		record, validator := p.PendingTransition(ordinal), snapshot.Get(ordinal)
 		remainingStep := p.UnmetRequirement(snapshot, ordinal, record.Pod, 0)
-		scaledDown := !units.ByOrdinal[ordinal].ExpectsPod && units.ByOrdinal[ordinal].Pod == nil
+		scaledDown := !nodeStates.ByOrdinal[ordinal].ExpectsPod && nodeStates.ByOrdinal[ordinal].Pod == nil
 		if scaledDown && (validator == nil || validator.SetEntry == nil || snapshot.IsDownButCovered(*validator)) {
 			remainingStep = "" // the validator was removed meanwhile
 		}
@@ -215,6 +219,7 @@ func (p *prover) checkSignatures(ctx context.Context, snapshot *census.Census) (
 			return step.PollResult{}, err
 		}
 		waitingFor = append(waitingFor, snapshot.DisplayName(ordinal)+" "+nodeOutcome.WaitingFor)
+		// A validator that was already jailed at its restart has no JailHeight, the height at which it would be jailed.
 		p.allJailedBefore = p.allJailedBefore && record.JailHeight == 0 &&
 			validator != nil && validator.StakingRecord.Status == chain.Jailed
 	}
@@ -245,10 +250,10 @@ func (p *prover) evaluateNode(ctx context.Context, snapshot *census.Census, ordi
 }
 
 // extendBatch extends the batch with further validators that must restart before the halted chain can resume.
-func (p *prover) extendBatch(ctx context.Context, effects *gate.PodActions) error {
+func (p *prover) extendBatch(ctx context.Context, podActions *gate.PodActions) error {
 	batch, err := p.options.MoreRestarts(ctx)
 	if err == nil && len(batch) > 0 {
-		effects.EnlargeBatch = func(ctx context.Context) error {
+		podActions.EnlargeBatch = func(ctx context.Context) error {
 			const chainHalted = true
 			added, _, err := p.replacePods(ctx, batch, chainHalted)
 			p.allNodes, p.unprovenNodes = p.allNodes.Union(added), p.unprovenNodes.Union(added)
@@ -263,12 +268,12 @@ func (r *Runner) checkWaitingCanHelp(snapshot *census.Census, validator *census.
 	if validator == nil {
 		return nil
 	}
-	title, replaced := snapshot.DisplayName(validator.Ordinal), validator.Pod != nil && string(validator.Pod.UID) != record.Pod
+	displayName, replaced := snapshot.DisplayName(validator.Ordinal), validator.Pod != nil && string(validator.Pod.UID) != record.Pod
 	switch {
 	case replaced && record.ToKey != "" && validator.Node != nil && !validator.Node.MayUseKey(record.ToKey):
-		return fault.New(fault.TimedOut, "the new pod of %s runs with consensus key %s instead of %s", title, validator.Node.Address, record.ToKey)
+		return fault.New(fault.TimedOut, "the new pod of %s runs with consensus key %s instead of %s", displayName, validator.Node.Address, record.ToKey)
 	case transition.TestsNewRevision(record) && record.JailHeight > 0 && validator.StakingRecord.Status == chain.Jailed:
-		return fault.New(fault.TimedOut, "the chain has jailed %s", title)
+		return fault.New(fault.TimedOut, "the chain has jailed %s", displayName)
 	case remainingStep != "" && r.IsJailNear(snapshot, validator, record):
 		return r.jailDeadlineError(snapshot, validator, record, remainingStep)
 	}
@@ -276,60 +281,63 @@ func (r *Runner) checkWaitingCanHelp(snapshot *census.Census, validator *census.
 }
 
 // checkPods verifies the new pods' revisions, and ends the wait if a pod cannot start.
-func (p *prover) checkPods(ctx context.Context, units *workload.NodeStates) (step.PollResult, error) {
+func (p *prover) checkPods(ctx context.Context, nodeStates *workload.NodeStates) (step.PollResult, error) {
 	p.unscheduledNodes = slices.DeleteFunc(slices.Clone(p.unprovenNodes), func(ordinal int) bool {
-		return !workload.IsUnschedulable(units.ByOrdinal[ordinal].Pod)
+		return !workload.IsUnschedulable(nodeStates.ByOrdinal[ordinal].Pod)
 	})
-	if err := p.checkKubernetesNodesReachable(units); err != nil {
+	if err := p.checkKubernetesNodesReachable(nodeStates); err != nil {
 		return step.Failed(fault.New(fault.TimedOut, "%w: %w", ErrKubernetesNodeLost, err)), nil
 	}
 	for _, ordinal := range p.unprovenNodes {
-		record, unit := p.PendingTransition(ordinal), units.ByOrdinal[ordinal]
-		if unit.Pod == nil || string(unit.Pod.UID) == record.Pod {
+		record, nodeState := p.PendingTransition(ordinal), nodeStates.ByOrdinal[ordinal]
+		if nodeState.Pod == nil || string(nodeState.Pod.UID) == record.Pod {
 			continue
 		}
-		if err := gate.CheckSettingsAccepted(units, ordinal); err != nil && transition.TraitsOf(record).IsRollingRestart {
+		if err := gate.CheckSettingsAccepted(nodeStates, ordinal); err != nil && transition.TraitsOf(record).IsRollingRestart {
 			p.rejectedSettingsErr = err
 		}
 		switch {
-		case unit.PodRevision == record.ToRevision:
+		case nodeState.PodRevision == record.ToRevision:
 		case transition.TraitsOf(record).IsRollback:
 			return step.Failed(errWrongRevision), nil
 		default:
 			// Another client has changed the template or the update strategy, so the pod has an unexpected revision.
 			// Prove or roll back the revision that actually runs. The caller checks afterwards whether the pod has the
 			// intended template.
-			if err := p.EditTransitions(ctx, roster.Ordinals{ordinal}, func(record *v1alpha1.Transition) { record.ToRevision = unit.PodRevision }); err != nil {
+			if err := p.EditTransitions(ctx, roster.Ordinals{ordinal},
+				func(record *v1alpha1.Transition) { record.ToRevision = nodeState.PodRevision }); err != nil {
 				return step.PollResult{}, err
 			}
-			if failure := p.checkNoEarlyUpgradeImage(ordinal, unit); failure != nil {
+			if failure := p.checkNoEarlyUpgradeImage(ordinal, nodeState); failure != nil {
 				return step.Failed(failure), nil
 			}
 		}
-		if p.needsUpgrade(record, unit) {
-			return step.Failed(fault.New(fault.TimedOut, "%w: %s has halted for an upgrade", ErrInconclusive, units.Layout.DisplayName(ordinal)).
-				WithAdvice("%s", p.upgradeAdvice(unit))), nil
+		if p.needsUpgrade(record, nodeState) {
+			return step.Failed(fault.New(fault.TimedOut, "%w: %s has halted for an upgrade", ErrInconclusive, nodeStates.Layout.DisplayName(ordinal)).
+				WithAdvice("%s", p.upgradeAdvice(nodeState))), nil
 		}
-		if p.lacksPrivateKey(ctx, ordinal, unit.Pod) {
-			return step.Failed(fault.New(fault.TimedOut, "the new pod of %s cannot sign", units.Layout.DisplayName(ordinal)).Wrap(errPrivateKeyMissing)), nil
+		if p.lacksPrivateKey(ctx, ordinal, nodeState.Pod) {
+			return step.Failed(fault.New(fault.TimedOut, "the new pod of %s cannot sign",
+				nodeStates.Layout.DisplayName(ordinal)).Wrap(errPrivateKeyMissing)), nil
 		}
 	}
-	return step.Failed(cmp.Or(p.CheckPods(ctx, units, p.unprovenNodes), p.checkCrashes(ctx, units))), nil
+	return step.Failed(cmp.Or(p.CheckPods(ctx, nodeStates, p.unprovenNodes), p.checkCrashes(ctx, nodeStates))), nil
 }
 
-// needsUpgrade reports whether a new pod cannot continue without a chain upgrade. The upgrade needs this run's lock.
-func (p *prover) needsUpgrade(record *v1alpha1.Transition, unit workload.NodeState) bool {
-	kind := transition.TraitsOf(record)
-	return kind.IsRestartOrRollback() && p.awaitsUpgrade(unit.Pod) || !kind.RestartsAtHalt && p.lagsBehindUpgrade(unit)
+// needsUpgrade reports whether a new pod cannot continue without a chain upgrade. The wait must then end, because the
+// upgrade operation needs the network's lock, which this run holds.
+func (p *prover) needsUpgrade(record *v1alpha1.Transition, nodeState workload.NodeState) bool {
+	traits := transition.TraitsOf(record)
+	return traits.IsRestartOrRollback() && p.awaitsUpgrade(nodeState.Pod) || !traits.RestartsAtHalt && p.lagsBehindUpgrade(nodeState)
 }
 
-// checkKubernetesNodesReachable returns an error if a pod is on an unreachable Kubernetes node. During a recovery of a
-// halted chain, it returns nil as long as the other validators have a quorum. The wait then continues, because those
-// validators can resume the chain, and may need to be reconnected first.
-func (p *prover) checkKubernetesNodesReachable(units *workload.NodeStates) (firstErr error) {
+// checkKubernetesNodesReachable returns an error if a pod is on an unreachable Kubernetes node. During the recovery of
+// a halted chain, which sets options.Abort, it returns nil as long as the other validators have a quorum. The wait then
+// continues, because those validators can resume the chain, and may need to be reconnected first.
+func (p *prover) checkKubernetesNodesReachable(nodeStates *workload.NodeStates) (firstErr error) {
 	var lost roster.Ordinals
 	for _, o := range p.unprovenNodes {
-		if err := restartcheck.CheckDeletionCanFinish(units.ByOrdinal[o].Pod, p.session.Now()); err != nil {
+		if err := restartcheck.CheckDeletionCanFinish(nodeStates.ByOrdinal[o].Pod, p.session.Now()); err != nil {
 			lost, firstErr = append(lost, o), cmp.Or(firstErr, err)
 		}
 	}
@@ -347,8 +355,8 @@ func (p *prover) lacksPrivateKey(ctx context.Context, ordinal int, pod *corev1.P
 	if !restartOrRotation || !needsPrivateKey || workload.IsReady(pod) {
 		return false
 	}
-	// If the pod does not log its key, the pod may have loaded the key before a user removed it from the Secret. Do not
-	// fail such a pod, because a rollback would delete the only copy of the key.
+	// If the pod does not log which key it has loaded, it may have loaded the key before a user removed it from the
+	// Secret. Do not fail such a pod, because a rollback would delete the pod, and with it the only copy of the key.
 	if transition.CanRollBack(record) && !gate.CanReportKey(pod) {
 		return false
 	}
@@ -358,11 +366,11 @@ func (p *prover) lacksPrivateKey(ctx context.Context, ordinal int, pod *corev1.P
 
 // checkWaitOnHaltedChain returns an error if the wait must end on a halted chain, where a deadline in blocks would
 // never pass.
-func (p *prover) checkWaitOnHaltedChain(ctx context.Context, pulse *step.BlockMonitor) error {
+func (p *prover) checkWaitOnHaltedChain(ctx context.Context, blockMonitor *step.BlockMonitor) error {
 	podErrors := p.describePodErrors()
 	if p.options.Abort != nil {
 		starting := slices.ContainsFunc(p.unprovenNodes, func(o int) bool { return p.PodProblem(o) == "" })
-		return p.options.Abort(ctx, PollState{Pulse: pulse, PodErrors: podErrors, AnyPodStarting: starting, MakesProgress: p.makesProgress,
+		return p.options.Abort(ctx, PollState{Pulse: blockMonitor, PodErrors: podErrors, AnyPodStarting: starting, MakesProgress: p.makesProgress,
 			NoBlocksVisible: p.noBlocksVisible})
 	}
 	switch {
@@ -371,16 +379,16 @@ func (p *prover) checkWaitOnHaltedChain(ctx context.Context, pulse *step.BlockMo
 		if podErrors != "" || p.batchHaltsChain {
 			return nil
 		}
-		inheritedAtHalt := p.ResumesEarlierRun && pulse.IsHaltSuspected() && !p.mayEndHalt()
-		if inheritedAtHalt || p.IsUpgradeWaiting(ctx, pulse) {
+		resumesDuringHalt := p.ResumesEarlierRun && blockMonitor.IsHaltSuspected() && !p.mayEndHalt()
+		if resumesDuringHalt || p.IsUpgradeWaiting(ctx, blockMonitor) {
 			return fault.New(fault.TimedOut, "%w: the chain is halted", ErrInconclusive).WithAdvice("find the cause with: %s", remedy.Doctor())
 		}
 	case p.failingSince.IsZero():
 		p.failingSince = time.Now()
-	// The halt may not be observable: after a restart that began on a halted chain, or that halts it, no node may
-	// respond.
+	// A pod has been failing for too long. Do not insist on an observed halt: if the restart began on a halted chain,
+	// or halts the chain itself, there may be no node left that could report the halt.
 	case time.Since(p.failingSince) > p.Timeouts.TroubleAfter &&
-		(pulse.IsHaltSuspected() || p.options.MoreRestarts != nil || p.batchHaltsChain || p.IsUpgradeWaiting(ctx, pulse)):
+		(blockMonitor.IsHaltSuspected() || p.options.MoreRestarts != nil || p.batchHaltsChain || p.IsUpgradeWaiting(ctx, blockMonitor)):
 		return fault.New(fault.TimedOut, "%s", podErrors)
 	}
 	return nil
@@ -404,16 +412,16 @@ func (p *prover) describePodErrors() string {
 
 // checkCrashes returns an error if a restarted pod keeps crashing. A pod that was rolled back gets no grace period,
 // because the validator has already been down while the failed template was tried.
-func (p *prover) checkCrashes(ctx context.Context, units *workload.NodeStates) error {
+func (p *prover) checkCrashes(ctx context.Context, nodeStates *workload.NodeStates) error {
 	for _, ordinal := range p.unprovenNodes {
 		record, timeout := p.PendingTransition(ordinal), p.Timeouts.TroubleAfter
-		if !transition.TraitsOf(record).IsRestartOrRollback() || gate.OldPodStillExists(units.ByOrdinal[ordinal], record) || p.noBlocksVisible {
+		if !transition.TraitsOf(record).IsRestartOrRollback() || gate.OldPodStillExists(nodeStates.ByOrdinal[ordinal], record) || p.noBlocksVisible {
 			continue
 		}
 		if transition.TraitsOf(record).IsRollback {
 			timeout = 0
 		}
-		if err := p.CheckCrashLoop(ctx, units.ByOrdinal[ordinal].Pod, timeout); err != nil {
+		if err := p.CheckCrashLoop(ctx, nodeStates.ByOrdinal[ordinal].Pod, timeout); err != nil {
 			return err
 		}
 	}

@@ -53,13 +53,13 @@ type redialState struct {
 	cutOffSince     map[types.UID]time.Time // when a pod's node was first seen cut off
 	counts          map[int]int             // the number of redials, by ordinal
 	unverifiedNodes roster.Ordinals         // nodes that were redialed, and have not signed since
-	inProgress      bool                    // at the last check, a repair was due or in progress
+	inProgress      bool                    // the last call of Reconnect found a cut-off node that a redial can still fix
 }
 
-// DNSCacheMayBeStale reports whether any pod is so new that a DNS cache may still have the previous pod's address. The
-// pods of the ordinals in except are ignored.
-func DNSCacheMayBeStale(units *workload.NodeStates, now time.Time, except ...int) bool {
-	for o, pod := range units.Pods() {
+// DNSCacheMayBeStale reports whether any pod is so new that a DNS cache may still have the address of its predecessor.
+// except lists the ordinals of pods to ignore.
+func DNSCacheMayBeStale(nodeStates *workload.NodeStates, now time.Time, except ...int) bool {
+	for o, pod := range nodeStates.Pods() {
 		if !slices.Contains(except, o) && now.Sub(pod.CreationTimestamp.Time) < DNSCacheTime {
 			return true
 		}
@@ -74,19 +74,21 @@ func (r *Runner) IsReconnecting() bool { return r.redials.inProgress }
 func (r *Runner) RedialedNodes() roster.Ordinals { return slices.Sorted(maps.Keys(r.redials.counts)) }
 
 // Reconnect is called on each poll of a wait for restarted validators. If a node cannot vote because it is cut off,
-// Reconnect adds the node's redial to effects, which the caller applies after the poll. The candidates are the nodes in
-// restarted, the nodes that signed before, and on a halted chain all nodes. Reconnect chooses one node at a time,
-// because nodes that start together do not find each other.
+// Reconnect adds the node's redial to podActions, which the caller applies after the poll. The candidates are the nodes
+// in the list restarted, the nodes that worked before those restarts, and on a halted chain all nodes. Reconnect
+// chooses one node at a time, because nodes that start together do not find each other.
 //
 // It works even if the chain cannot be queried, and returns a note for the progress log. Call ReconnectOthers after the
 // wait.
-func (r *Runner) Reconnect(ctx context.Context, units *workload.NodeStates, restarted roster.Ordinals, halted bool, effects *gate.PodActions) (note string) {
-	state := &r.redials
-	state.inProgress = false
-	pods := units.Pods()
+func (r *Runner) Reconnect(
+	ctx context.Context, nodeStates *workload.NodeStates, restarted roster.Ordinals, halted bool, podActions *gate.PodActions,
+) (note string) {
+	redials := &r.redials
+	redials.inProgress = false
+	pods := nodeStates.Pods()
 	maps.DeleteFunc(pods, func(_ int, pod *corev1.Pod) bool { return pod.DeletionTimestamp != nil })
 	var currentSnapshot *census.Census
-	if r.LastCensus != nil && r.LastCensus.NodeStates == units {
+	if r.LastCensus != nil && r.LastCensus.NodeStates == nodeStates {
 		currentSnapshot = r.LastCensus
 	}
 	peers := r.session.QueryMesh(ctx, currentSnapshot, slices.Sorted(maps.Keys(pods)))
@@ -96,33 +98,34 @@ func (r *Runner) Reconnect(ctx context.Context, units *workload.NodeStates, rest
 	if r.awaitsLastSentry(peers, restarted) {
 		groups = nil
 	}
-	state.recordCutOff(units, peers, slices.Concat(groups...))
+	redials.recordCutOff(nodeStates, peers, slices.Concat(groups...))
 	if len(groups) == 0 || control.Disabled("reconnect") {
 		return ""
 	}
 	// A crashing node may be the only link between the groups. Once that node is fixed, a redial on one side of the
-	// link is enough, so the largest group, which is the last, is not restarted.
+	// link is enough, so the largest group is not restarted. The groups are sorted by size, so that group is the last.
 	if halted && len(groups) > 1 && hasFailingNode(pods, peers) {
 		groups = groups[:len(groups)-1]
 	}
-	chosen, group, note := r.chooseRedial(ctx, units, peers, groups, r.mayRedial(units, restarted, halted))
-	state.inProgress = group != nil
-	if !state.inProgress {
+	chosen, group, note := r.chooseRedial(ctx, nodeStates, peers, groups, r.mayRedial(nodeStates, restarted, halted))
+	redials.inProgress = group != nil
+	if !redials.inProgress {
 		return note
 	}
 	note = r.session.Layout.Name(chosen) + " has no connection to the other validators"
-	// The first redial only needs one peer whose address is too old to be stale in a DNS cache.
-	hasPeerWithSettledAddress := slices.ContainsFunc(slices.Collect(maps.Keys(peers)), func(o int) bool {
-		return !group.Has(o) && r.session.Now().Sub(units.ByOrdinal[o].Pod.CreationTimestamp.Time) >= DNSCacheTime
+	// On a running chain, a node's first redial need not wait for all DNS caches to expire. It is enough that one peer
+	// outside its group has a pod that is older than DNSCacheTime.
+	hasLongRunningPeer := slices.ContainsFunc(slices.Collect(maps.Keys(peers)), func(o int) bool {
+		return !group.Has(o) && r.session.Now().Sub(nodeStates.ByOrdinal[o].Pod.CreationTimestamp.Time) >= DNSCacheTime
 	})
 	switch {
-	case time.Since(state.cutOffSince[units.ByOrdinal[chosen].Pod.UID]) < dialTime ||
-		slices.ContainsFunc(slices.Collect(maps.Keys(state.counts)), state.isDialingFunc(units, peers)):
+	case time.Since(redials.cutOffSince[nodeStates.ByOrdinal[chosen].Pod.UID]) < dialTime ||
+		slices.ContainsFunc(slices.Collect(maps.Keys(redials.counts)), redials.isDialingFunc(nodeStates, peers)):
 		return note + " yet"
-	case (state.counts[chosen] > 0 || halted || !hasPeerWithSettledAddress) && DNSCacheMayBeStale(units, r.session.Now(), chosen):
+	case (redials.counts[chosen] > 0 || halted || !hasLongRunningPeer) && DNSCacheMayBeStale(nodeStates, r.session.Now(), chosen):
 		return note + ", and is restarted once DNS caches have expired"
 	}
-	effects.Restart = r.redialFunc(units, chosen, func() {
+	podActions.Restart = r.redialFunc(nodeStates, chosen, func() {
 		r.session.RecordEvent(ctx, network.EventWarning, "Reconnecting",
 			r.session.Layout.Name(chosen)+" has no connection to the other validators, and is restarted so that it resolves its peers' names again")
 	})
@@ -139,8 +142,8 @@ func hasFailingNode(pods map[int]*corev1.Pod, peers mesh.Mesh) bool {
 	return false
 }
 
-// awaitsLastSentry reports whether a restarted sentry does not respond, so that the validators behind it have no peer
-// to dial.
+// awaitsLastSentry reports whether a restarted sentry does not respond yet, and is the only connection of some
+// validators to the chain. A redial cannot help those validators, because they have no peer to dial.
 func (r *Runner) awaitsLastSentry(peers mesh.Mesh, restarted roster.Ordinals) bool {
 	return slices.ContainsFunc(restarted, func(o int) bool {
 		_, responds := peers[o]
@@ -149,11 +152,11 @@ func (r *Runner) awaitsLastSentry(peers mesh.Mesh, restarted roster.Ordinals) bo
 	})
 }
 
-// mayRedial returns a predicate for the validators that Reconnect may restart. If a restart with an untested pod
-// template has halted the chain, only the restarted nodes qualify. That template is rolled back before any other
-// validator restarts.
-func (r *Runner) mayRedial(units *workload.NodeStates, restarted roster.Ordinals, halted bool) func(ordinal int) bool {
-	if r.isOnlyCauseOfHalt(units, restarted) && r.findTrialTransition(restarted) != nil {
+// mayRedial returns a predicate for the nodes that Reconnect is allowed to restart. If a restart with an untested pod
+// template has halted the chain, only the restarted nodes qualify, because that template must be rolled back before any
+// other validator restarts.
+func (r *Runner) mayRedial(nodeStates *workload.NodeStates, restarted roster.Ordinals, halted bool) func(ordinal int) bool {
+	if r.isOnlyCauseOfHalt(nodeStates, restarted) && r.findTrialTransition(restarted) != nil {
 		return restarted.Has
 	}
 	return func(o int) bool { return halted || restarted.Has(o) || r.WorkingNodes.Has(o) }
@@ -169,13 +172,14 @@ func (r *Runner) isSigning(ordinal int) bool {
 	if validator == nil || r.LastCensus.IsDownButCovered(*validator) {
 		return false
 	}
-	return r.LastCensus.SigningStreak(validator.Identity.Address) > 0 && r.LastCensus.HasSignedSinceStart(validator.Identity.Address, workload.StartedAt(validator.Pod), 1)
+	return r.LastCensus.SigningStreak(validator.Identity.Address) > 0 &&
+		r.LastCensus.HasSignedSinceStart(validator.Identity.Address, workload.StartedAt(validator.Pod), 1)
 }
 
 // isDialingFunc returns a predicate for a restarted validator that is still starting or dialing its peers.
-func (s *redialState) isDialingFunc(units *workload.NodeStates, peers mesh.Mesh) func(ordinal int) bool {
+func (s *redialState) isDialingFunc(nodeStates *workload.NodeStates, peers mesh.Mesh) func(ordinal int) bool {
 	return func(o int) bool {
-		pod := units.ByOrdinal[o].Pod
+		pod := nodeStates.ByOrdinal[o].Pod
 		if _, responds := peers[o]; !responds {
 			return pod == nil || pod.DeletionTimestamp != nil || workload.StartupProblem(pod) == ""
 		}
@@ -184,12 +188,12 @@ func (s *redialState) isDialingFunc(units *workload.NodeStates, peers mesh.Mesh)
 	}
 }
 
-// recordCutOff records when each of the given nodes was first seen cut off. A failed query does not reset that time.
-// Only a connected peer or a new process does.
-func (s *redialState) recordCutOff(units *workload.NodeStates, peers mesh.Mesh, ordinals roster.Ordinals) {
+// recordCutOff records when each node in ordinals was first seen cut off. A node that is no longer in ordinals keeps
+// its time until it reports a peer or its process restarts, so that a failed query does not reset the time.
+func (s *redialState) recordCutOff(nodeStates *workload.NodeStates, peers mesh.Mesh, ordinals roster.Ordinals) {
 	previous := s.cutOffSince
 	s.cutOffSince = map[types.UID]time.Time{}
-	for o, pod := range units.Pods() {
+	for o, pod := range nodeStates.Pods() {
 		switch cutOffAt, started := previous[pod.UID], workload.StartedAt(pod); {
 		case ordinals.Has(o):
 			s.cutOffSince[pod.UID] = cmp.Or(cutOffAt, time.Now())
@@ -232,7 +236,7 @@ func (r *Runner) findCutOffGroups(peers mesh.Mesh, halted bool) []roster.Ordinal
 // chooseRedial returns the node to restart next, and its group. If no node can be restarted, the group is nil, and
 // the note explains why.
 func (r *Runner) chooseRedial(
-	ctx context.Context, units *workload.NodeStates, peers mesh.Mesh, groups []roster.Ordinals, mayRestart func(int) bool,
+	ctx context.Context, nodeStates *workload.NodeStates, peers mesh.Mesh, groups []roster.Ordinals, mayRestart func(int) bool,
 ) (chosen int, group roster.Ordinals, note string) {
 	for attempt := range MaxRedials {
 		for _, group := range groups {
@@ -240,9 +244,12 @@ func (r *Runner) chooseRedial(
 				if !mayRestart(ordinal) || r.redials.counts[ordinal] != attempt {
 					continue
 				}
-				if cause := census.ExplainDuplicateNodeID(units, peers, ordinal); cause != "" && len(peers.StaleConnectionsTo(ordinal)) >= len(peers)-len(group) {
-					note = r.session.Layout.Name(ordinal) + " is not restarted: " + cause // every node that it could dial would reject it again
-				} else if err := r.checkRedialPossible(ctx, units, ordinal); err != nil {
+				// A redial is useless if every node that this node could dial still has a connection to its node ID,
+				// and would reject it as a duplicate.
+				if cause := census.ExplainDuplicateNodeID(nodeStates, peers, ordinal); cause != "" &&
+					len(peers.StaleConnectionsTo(ordinal)) >= len(peers)-len(group) {
+					note = r.session.Layout.Name(ordinal) + " is not restarted: " + cause
+				} else if err := r.checkRedialPossible(ctx, nodeStates, ordinal); err != nil {
 					note = fmt.Sprintf("%s has no connection to the other validators, and is not restarted: %s", r.session.Layout.Name(ordinal),
 						step.QuoteError(ctx, err))
 				} else {
@@ -255,44 +262,46 @@ func (r *Runner) chooseRedial(
 }
 
 // checkRedialPossible returns an error if a node's pod cannot be replaced by an identical pod.
-func (r *Runner) checkRedialPossible(ctx context.Context, units *workload.NodeStates, ordinal int) error {
-	unit, member, record := units.ByOrdinal[ordinal], network.RosterEntryOf(r.session.Network, ordinal), r.PendingTransition(ordinal)
+func (r *Runner) checkRedialPossible(ctx context.Context, nodeStates *workload.NodeStates, ordinal int) error {
+	nodeState, member, record := nodeStates.ByOrdinal[ordinal], network.RosterEntryOf(r.session.Network, ordinal), r.PendingTransition(ordinal)
 	switch {
-	case member == nil && !roster.IsFollower(ordinal) || r.session.Layout.IsWatchOnly(ordinal) || !unit.ExpectsPod:
+	case member == nil && !roster.IsFollower(ordinal) || r.session.Layout.IsWatchOnly(ordinal) || !nodeState.ExpectsPod:
 		return fault.New(fault.Refused, "Rollcall does not manage its pod")
-	case record != nil && (record.Stalled != "" || transition.TraitsOf(record).ReplacesData || gate.OldPodStillExists(unit, record)):
+	case record != nil && (record.Stalled != "" || transition.TraitsOf(record).ReplacesData || gate.OldPodStillExists(nodeState, record)):
 		return fault.New(fault.Refused, "its %s is unfinished", transition.TraitsOf(record).Noun)
-	case !unit.CanCreateRevision(unit.PodRevision) && !r.wasEditedDuringUpgrade(units, ordinal) || rollout.UpgradeThatOutdatesPod(r.session.Network, unit) != nil:
+	case !nodeState.CanCreateRevision(nodeState.PodRevision) && !r.wasEditedDuringUpgrade(nodeStates, ordinal) ||
+		rollout.UpgradeThatOutdatesPod(r.session.Network, nodeState) != nil:
 		return fault.New(fault.Refused, "its next pod would have another revision")
-	case units.WouldSuspendPin(ordinal, unit.PodRevision):
+	case nodeStates.WouldSuspendPin(ordinal, nodeState.PodRevision):
 		return fault.New(fault.Refused, "its StatefulSet would meanwhile give the previous revision to every lost pod")
 	}
 	return admission.CheckAll(ctx, admission.Subject{
-		Session: r.session, Ordinal: ordinal, Purpose: admission.Reconnect, Action: admission.Replace, Units: units, Revision: unit.PodRevision,
-		PlannedTransition: cmp.Or(record, r.redialTransition(unit)),
+		Session: r.session, Ordinal: ordinal, Purpose: admission.Reconnect, Action: admission.Replace, Units: nodeStates, Revision: nodeState.PodRevision,
+		PlannedTransition: cmp.Or(record, r.redialTransition(nodeState)),
 	})
 }
 
 // redialTransition returns the status entry (transition) for a node that restarts only to reconnect.
-func (r *Runner) redialTransition(unit workload.NodeState) *v1alpha1.Transition {
+func (r *Runner) redialTransition(nodeState workload.NodeState) *v1alpha1.Transition {
 	var height int64
 	if r.LastCensus != nil {
 		height = r.LastCensus.Height
 	}
-	return gate.NewTransition(v1alpha1.TransitionRestart, height, unit)
+	return gate.NewTransition(v1alpha1.TransitionRestart, height, nodeState)
 }
 
-// redialRequest asks for a new pod with the same revision. decided is when the node was found unable to vote.
-func redialRequest(units *workload.NodeStates, ordinal int, decided time.Time) gate.StopRequest {
-	replacement := gate.PodDeletion{Ordinal: ordinal, Pod: units.ByOrdinal[ordinal].Pod, Revision: units.ByOrdinal[ordinal].PodRevision}
-	return gate.StopRequest{Purpose: admission.Reconnect, Deletions: []gate.PodDeletion{replacement}, NodeStates: units, QuorumCheckedAt: decided}
+// redialRequest returns the request for a new pod with the same revision. decidedAt is when the node was found unable
+// to vote.
+func redialRequest(nodeStates *workload.NodeStates, ordinal int, decidedAt time.Time) gate.StopRequest {
+	replacement := gate.PodDeletion{Ordinal: ordinal, Pod: nodeStates.ByOrdinal[ordinal].Pod, Revision: nodeStates.ByOrdinal[ordinal].PodRevision}
+	return gate.StopRequest{Purpose: admission.Reconnect, Deletions: []gate.PodDeletion{replacement}, NodeStates: nodeStates, QuorumCheckedAt: decidedAt}
 }
 
 // wasEditedDuringUpgrade reports whether a validator with an unfinished upgrade has a pod template that no working pod
 // runs. Its StatefulSet can create pods only from that template, so the edit must be reverted before a redial.
-func (r *Runner) wasEditedDuringUpgrade(units *workload.NodeStates, ordinal int) bool {
-	for _, other := range units.ByOrdinal {
-		if other.Pod != nil && other.PodRevision == units.ByOrdinal[ordinal].TemplateRevision && !workload.IsCrashLooping(other.Pod) {
+func (r *Runner) wasEditedDuringUpgrade(nodeStates *workload.NodeStates, ordinal int) bool {
+	for _, other := range nodeStates.ByOrdinal {
+		if other.Pod != nil && other.PodRevision == nodeStates.ByOrdinal[ordinal].TemplateRevision && !workload.IsCrashLooping(other.Pod) {
 			return false
 		}
 	}
@@ -300,11 +309,12 @@ func (r *Runner) wasEditedDuringUpgrade(units *workload.NodeStates, ordinal int)
 	return record != nil && record.Kind == v1alpha1.TransitionUpgrade
 }
 
-// redialFunc returns a function that redials a node, based on the current state, and then calls report.
-func (r *Runner) redialFunc(units *workload.NodeStates, ordinal int, report func()) func(context.Context) error {
-	decided := time.Now()
+// redialFunc returns a function that redials a node, and calls report if the pod was deleted. The redial is based on
+// nodeStates, and is skipped if the function is called too late for that state to be trusted.
+func (r *Runner) redialFunc(nodeStates *workload.NodeStates, ordinal int, report func()) func(context.Context) error {
+	decidedAt := time.Now()
 	return func(ctx context.Context) error {
-		deleted, err := r.redial(ctx, units, ordinal, decided)
+		deleted, err := r.redial(ctx, nodeStates, ordinal, decidedAt)
 		if deleted {
 			report()
 		}
@@ -314,22 +324,22 @@ func (r *Runner) redialFunc(units *workload.NodeStates, ordinal int, report func
 
 // redial restarts a node that cannot vote, and keeps its revision. A pending transition stays pending until the new
 // pod signs.
-func (r *Runner) redial(ctx context.Context, units *workload.NodeStates, ordinal int, decided time.Time) (deleted bool, _ error) {
-	unit, thisNode := units.ByOrdinal[ordinal], roster.Ordinals{ordinal}
-	if !unit.CanCreateRevision(unit.PodRevision) {
-		plans := r.RolloutFacts(units).UpdatesToRollBack(ordinal, unit.PodRevision)
-		if err := r.ApplyWorkloadChanges(ctx, plans); err != nil {
+func (r *Runner) redial(ctx context.Context, nodeStates *workload.NodeStates, ordinal int, decidedAt time.Time) (deleted bool, _ error) {
+	nodeState, thisNode := nodeStates.ByOrdinal[ordinal], roster.Ordinals{ordinal}
+	if !nodeState.CanCreateRevision(nodeState.PodRevision) {
+		updates := r.RolloutFacts(nodeStates).UpdatesToRollBack(ordinal, nodeState.PodRevision)
+		if err := r.ApplyWorkloadChanges(ctx, updates); err != nil {
 			return false, err
 		}
-		gate.ReportReverted(ctx, r.session, units, plans)
+		gate.ReportReverted(ctx, r.session, nodeStates, updates)
 	}
 	if r.PendingTransition(ordinal) == nil {
-		if err := r.BeginTransitions(ctx, map[int]*v1alpha1.Transition{ordinal: r.redialTransition(unit)}); err != nil {
+		if err := r.BeginTransitions(ctx, map[int]*v1alpha1.Transition{ordinal: r.redialTransition(nodeState)}); err != nil {
 			return false, err
 		}
 		r.redials.unverifiedNodes = r.redials.unverifiedNodes.Union(thisNode)
 	}
-	err := r.Stop(ctx, redialRequest(units, ordinal, decided))
+	err := r.Stop(ctx, redialRequest(nodeStates, ordinal, decidedAt))
 	if errors.Is(err, workload.ErrChecksExpired) || gate.RefusalsIn(err) != nil { // the next poll decides again
 		dropped, err := r.DropUnstartedTransitions(ctx, thisNode)
 		r.redials.unverifiedNodes = r.redials.unverifiedNodes.Without(dropped)
@@ -365,9 +375,9 @@ func (r *Runner) ReconnectOthers(ctx context.Context) error {
 	}
 }
 
-// stallIfStillCutOff handles the restarts and rollbacks of an earlier run whose nodes stay cut off after all redials.
-// It returns cause, and reports in it that they need a user. Otherwise each further run would restart the nodes
-// again, and hold the network's lock, which the user's fix needs.
+// stallIfStillCutOff returns cause. If this run resumes the restarts or rollbacks of an earlier run, and their nodes
+// stay cut off after all redials, it first wraps cause to mark them as stalled, which means that they need a user.
+// Otherwise each further run would restart the nodes again, and hold the network's lock, which the user's fix needs.
 func (r *Runner) stallIfStillCutOff(unproven roster.Ordinals, cause error) error {
 	exhausted := len(r.redials.cutOffSince) > 0 && !r.redials.inProgress &&
 		slices.Contains(slices.Collect(maps.Values(r.redials.counts)), MaxRedials)
@@ -381,27 +391,28 @@ func (r *Runner) stallIfStillCutOff(unproven roster.Ordinals, cause error) error
 	}), cause)
 }
 
-// hasDisconnectedOthers reports whether a validator that signed before the restart is missing from the last commit,
-// or a follower has lost its peers.
+// hasDisconnectedOthers reports whether a node that worked before the restarts seems cut off now: a validator is
+// missing from the last commit, or a follower (a non-validator node) has no peers.
 func (r *Runner) hasDisconnectedOthers() bool {
 	return r.LastCensus != nil && slices.ContainsFunc(r.WorkingNodes, func(o int) bool {
 		validator := r.LastCensus.Get(o)
 		if validator != nil && validator.IsFollower() {
 			return validator.Node != nil && validator.Node.Peers == 0
 		}
-		return validator != nil && validator.SetEntry != nil && (r.LastCensus.SigningStreak(validator.Identity.Address) == 0 || r.LastCensus.IsDownButCovered(*validator))
+		return validator != nil && validator.SetEntry != nil &&
+			(r.LastCensus.SigningStreak(validator.Identity.Address) == 0 || r.LastCensus.IsDownButCovered(*validator))
 	})
 }
 
 // awaitRedial waits until Reconnect has chosen a validator and restarts it, or finds nothing to repair.
 func (r *Runner) awaitRedial(ctx context.Context) error {
-	poll := gate.WithPodActions(r.session, func(ctx context.Context, effects *gate.PodActions) (step.PollResult, error) {
-		units, err := r.session.Workload.List(ctx)
+	poll := gate.WithPodActions(r.session, func(ctx context.Context, podActions *gate.PodActions) (step.PollResult, error) {
+		nodeStates, err := r.session.Workload.List(ctx)
 		if err != nil {
 			return step.PollResult{}, err
 		}
 		const chainHalted = false
-		note := r.Reconnect(ctx, units, nil, chainHalted, effects)
+		note := r.Reconnect(ctx, nodeStates, nil, chainHalted, podActions)
 		return step.DoneIf(!r.redials.inProgress, note), nil
 	})
 	return r.session.Wait(ctx, "validators that have lost their peers",

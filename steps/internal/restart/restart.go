@@ -28,8 +28,9 @@ var ErrRolledBack = errors.New("was rolled back")
 // ValidatorNetwork's status (as a "transition"), replaces the pods, and waits until the new pods sign (the "proof"). If
 // a pod does not sign with a new revision, it is rolled back.
 //
-// Restart skips validators whose deletion was delayed, for example by a network outage, because the quorum check may be
-// outdated. moreRestarts is nil unless the batch was chosen on a halted chain.
+// Restart skips a validator whose pod could not be deleted soon after the quorum check, for example because of a
+// network outage: the chain may have come to need that validator. moreRestarts is nil unless the batch was chosen on a
+// halted chain.
 func (r *Runner) Restart(ctx context.Context, batch map[int]*v1alpha1.Transition, moreRestarts MoreRestarts) (skipped roster.Ordinals, err error) {
 	chainHalted := moreRestarts != nil
 	deleted, skipped, err := r.replacePods(ctx, batch, chainHalted)
@@ -44,8 +45,8 @@ func (r *Runner) Restart(ctx context.Context, batch map[int]*v1alpha1.Transition
 // therefore join the batch while the chain is halted.
 type MoreRestarts func(context.Context) (map[int]*v1alpha1.Transition, error)
 
-// replacePods records the transitions of a batch, and deletes its pods. It skips the nodes whose checks have
-// expired. halted is true if the batch is permitted only because the chain is halted.
+// replacePods records the transitions of a batch, and deletes its pods. It skips the nodes whose safety checks have
+// become too old. halted is true if the batch is permitted only because the chain is halted.
 func (r *Runner) replacePods(ctx context.Context, batch map[int]*v1alpha1.Transition, halted bool) (deleted, skipped roster.Ordinals, err error) {
 	ordinals := roster.Ordinals(slices.Sorted(maps.Keys(batch)))
 	if err := r.BeginTransitions(ctx, batch); err != nil {
@@ -57,15 +58,17 @@ func (r *Runner) replacePods(ctx context.Context, batch map[int]*v1alpha1.Transi
 		request.IsHaltEnding = r.HaltEndDetector(r.LastCensus, ordinals)
 	}
 	err = r.Stop(ctx, request)
-	if advice := r.Baselines.AdviceFor(err); !advice.IsEmpty() { // a node that was restarted earlier in this batch has lost its data
+	// Baselines has advice only if a node that was restarted earlier in this batch has lost its data.
+	if advice := r.Baselines.AdviceFor(err); !advice.IsEmpty() {
 		skipped, dropErr := r.DropUnstartedTransitions(ctx, ordinals)
 		stall := step.NeedsUser(ordinals.Without(skipped), fault.New(fault.TimedOut, "%w", err).WithAdvice("%s", advice))
-		// Store the stall now. If these nodes were to join a running batch, the run continues with that batch's rollback.
+		// Store now that these nodes need a user (a "stall"). If they were meant to join a batch in progress (see
+		// MoreRestarts), the run does not end here, but continues with that batch's rollback.
 		return nil, nil, cmp.Or(dropErr, r.session.StoreStalls(ctx, stall))
 	}
 	if refused := gate.RefusalsIn(err); refused != nil || errors.Is(err, workload.ErrChecksExpired) {
 		skipped, err = r.DropUnstartedTransitions(ctx, ordinals)
-		if !fault.HasCode(refused.Err(), fault.Transient) { // a check that got no answer is no error; the caller repeats it
+		if !fault.HasCode(refused.Err(), fault.Transient) { // a check that got no response is not reported, because the caller repeats it
 			err = cmp.Or(err, refused.Err())
 		}
 	}
@@ -78,7 +81,8 @@ func (r *Runner) replacePods(ctx context.Context, batch map[int]*v1alpha1.Transi
 func (r *Runner) VerifyOrRollBack(ctx context.Context, ordinals roster.Ordinals, moreRestarts MoreRestarts) error {
 	var err error
 	validators := roster.WithoutFollowers(ordinals)
-	// Separately, so that a failed sentry does not roll back a validator.
+	// Verify the validators and the followers (non-validator nodes) separately, so that a failed sentry does not roll
+	// back a validator.
 	for _, group := range []roster.Ordinals{validators, ordinals.Without(validators)} {
 		if len(group) > 0 && (err == nil || fault.HasCode(err, fault.TimedOut)) {
 			// Store a stall now, because the run continues, and ReconnectOthers must not restart a stalled node.
@@ -91,6 +95,7 @@ func (r *Runner) VerifyOrRollBack(ctx context.Context, ordinals roster.Ordinals,
 	return cmp.Or(r.ReconnectOthers(ctx), err)
 }
 
+// verifyOrRollBackGroup waits for the proof of a group of nodes, and rolls back or stalls the nodes that fail.
 func (r *Runner) verifyOrRollBackGroup(ctx context.Context, ordinals roster.Ordinals, moreRestarts MoreRestarts) error {
 	defer r.session.RequireOnlyClustersOf(ordinals)()
 	proven, unproven, cause := r.Prove(ctx, ordinals, ProofOptions{MoreRestarts: moreRestarts})
@@ -130,9 +135,9 @@ func (r *Runner) verifyOrRollBackGroup(ctx context.Context, ordinals roster.Ordi
 	return r.rollBackOrStall(ctx, unproven, cause, notTemplateFault, moreRestarts != nil)
 }
 
-// mustContinueRollout reports whether a revision must reach the other validators although a node has rejected its new
-// settings, and runs with the previous settings. That is the case if the revision removes a halt height, because the
-// other validators would stop at that height.
+// mustContinueRollout reports whether a revision must reach the other validators, although one node has rejected the
+// revision's settings and runs with its previous settings. That is the case if the revision removes a halt height,
+// because the other validators would stop at that height.
 func (r *Runner) mustContinueRollout(cause error) bool {
 	return errors.Is(cause, gate.ErrPreviousSettings) && r.LastCensus != nil &&
 		plan.PendingHaltHeight(r.session.Network, r.LastCensus, r.session.DesiredValidators).IsRemoval()
@@ -145,31 +150,33 @@ func (r *Runner) undoAccidentalRevision(ctx context.Context, failed roster.Ordin
 	if record := r.PendingTransition(ordinal); !transition.TraitsOf(record).ChangesKey || !transition.CanRollBack(record) {
 		return false, nil
 	}
-	units, err := r.ListNodeStates(ctx)
-	if err != nil || !r.HasAccidentalRevision(ordinal, units.ByOrdinal[ordinal]) {
+	nodeStates, err := r.ListNodeStates(ctx)
+	if err != nil || !r.HasAccidentalRevision(ordinal, nodeStates.ByOrdinal[ordinal]) {
 		return false, err
 	}
-	if err := r.RecordFailure(ctx, units, failed, nil); err != nil {
+	if err := r.RecordFailure(ctx, nodeStates, failed, nil); err != nil {
 		return false, err
 	}
 	return true, r.RestoreRevision(ctx, ordinal)
 }
 
 // rollBackOrStall rolls back the failed restarts that allow it, and stalls the others. notTemplateFault is true if the
-// pods only failed to be scheduled. halted is true if the batch began on a halted chain.
+// pods only failed to be scheduled in time (see failedOnlyToSchedule). halted is true if the batch began on a halted
+// chain.
 func (r *Runner) rollBackOrStall(ctx context.Context, unproven roster.Ordinals, cause error, notTemplateFault, halted bool) error {
-	units, err := r.ListNodeStates(ctx)
+	nodeStates, err := r.ListNodeStates(ctx)
 	if err != nil {
 		return err
 	}
 	var toRollBack, failedWithNewRevision roster.Ordinals
 	for _, ordinal := range unproven {
 		record := r.PendingTransition(ordinal)
-		if transition.TestsNewRevision(record) && !r.onlyAddsWorkingHaltHeight(ctx, units, ordinal) {
+		if transition.TestsNewRevision(record) && !r.onlyAddsWorkingHaltHeight(ctx, nodeStates, ordinal) {
 			failedWithNewRevision = append(failedWithNewRevision, ordinal)
-			if obstacle := r.rollbackObstacle(ctx, units, ordinal, record); obstacle != "" {
+			if obstacle := r.rollbackObstacle(ctx, nodeStates, ordinal, record); obstacle != "" {
 				cause = fault.New(fault.TimedOut, "%w; %s", cause, obstacle)
-			} else if transition.CanRollBack(record) && r.RolloutFacts(units).MayRollBackTo(ordinal, record.FromRevision) && !control.Disabled("rollback") {
+			} else if transition.CanRollBack(record) && r.RolloutFacts(nodeStates).MayRollBackTo(ordinal, record.FromRevision) &&
+				!control.Disabled("rollback") {
 				toRollBack = append(toRollBack, ordinal)
 			}
 		}
@@ -180,13 +187,15 @@ func (r *Runner) rollBackOrStall(ctx context.Context, unproven roster.Ordinals, 
 	}
 	toRollBack = toRollBack.Union(bystanders)
 	if notTemplateFault && len(bystanders) == 0 {
-		failedWithNewRevision = nil // do not mark the revision as failed; the rollback only gives the pod a working revision once it is scheduled
+		// Do not mark the revision as failed. The rollback only ensures that the pod has a working revision once it is
+		// scheduled.
+		failedWithNewRevision = nil
 	}
-	if err := r.RecordFailure(ctx, units, failedWithNewRevision, toRollBack); err != nil {
+	if err := r.RecordFailure(ctx, nodeStates, failedWithNewRevision, toRollBack); err != nil {
 		return err
 	}
 	if len(toRollBack) > 0 {
-		cause = r.RollBack(ctx, units, toRollBack, cause)
+		cause = r.RollBack(ctx, nodeStates, toRollBack, cause)
 	}
 	if irreversible := unproven.Without(toRollBack); len(irreversible) > 0 && ctx.Err() == nil {
 		advice := r.failureAdvice(ctx, irreversible, cause)
@@ -217,7 +226,9 @@ func (r *Runner) CompleteTransitions(ctx context.Context, ordinals roster.Ordina
 				network.FailRollout(vnet, record.ToRevision)
 			case roster.IsFollower(ordinal):
 				network.MarkRevisionProvenOnFollower(vnet, record.ToRevision)
-			case network.RosterEntryOf(vnet, ordinal).Power > 0 && !r.isOutsideConsensusSet(ordinal): // the recorded power may predate a jailing
+			// Only a validator that signs proves the revision. The power in the status is not enough to tell, because
+			// the validator may have been jailed since it was recorded.
+			case network.RosterEntryOf(vnet, ordinal).Power > 0 && !r.isOutsideConsensusSet(ordinal):
 				network.MarkRevisionProven(vnet, record.ToRevision)
 			}
 			network.CompleteTransition(vnet, r.LastCensus.NodeStates, ordinal)
@@ -241,13 +252,13 @@ func (r *Runner) isOutsideConsensusSet(ordinal int) bool {
 
 // RecordFailure marks the new revisions of failedNodes as failed. In the same status update, it turns the transitions
 // of toRollBack into rollbacks.
-func (r *Runner) RecordFailure(ctx context.Context, units *workload.NodeStates, failedNodes, toRollBack roster.Ordinals) error {
+func (r *Runner) RecordFailure(ctx context.Context, nodeStates *workload.NodeStates, failedNodes, toRollBack roster.Ordinals) error {
 	if len(failedNodes)+len(toRollBack) == 0 {
 		return nil
 	}
 	var failedRevisions []string
 	for _, ordinal := range failedNodes {
-		failedRevisions = append(failedRevisions, r.RolloutFacts(units).RevisionsOfSameChange(ordinal, r.PendingTransition(ordinal).ToRevision)...)
+		failedRevisions = append(failedRevisions, r.RolloutFacts(nodeStates).RevisionsOfSameChange(ordinal, r.PendingTransition(ordinal).ToRevision)...)
 	}
 	return r.UpdateStatus(ctx, func(vnet *v1alpha1.ValidatorNetwork) {
 		network.FailRollout(vnet, failedRevisions...)

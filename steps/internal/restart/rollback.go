@@ -31,31 +31,33 @@ import (
 // transition that needs a user is marked as stalled.
 
 // rollbackObstacle returns why the previous revision cannot run again; empty if no obstacle is known.
-func (r *Runner) rollbackObstacle(ctx context.Context, units *workload.NodeStates, ordinal int, record *v1alpha1.Transition) string {
+func (r *Runner) rollbackObstacle(ctx context.Context, nodeStates *workload.NodeStates, ordinal int, record *v1alpha1.Transition) string {
 	if !transition.CanRollBack(record) {
 		return ""
 	}
-	if unit := units.ByOrdinal[ordinal]; unit.Controller != "" && len(r.RolloutFacts(units).UpdatesToRollBack(ordinal, record.FromRevision)) > 0 {
-		return "only " + unit.Controller + " can restore the pod template"
+	if nodeState := nodeStates.ByOrdinal[ordinal]; nodeState.Controller != "" &&
+		len(r.RolloutFacts(nodeStates).UpdatesToRollBack(ordinal, record.FromRevision)) > 0 {
+		return "only " + nodeState.Controller + " can restore the pod template"
 	}
 	// An error of the check is ignored, because the rollback is still the validator's best chance.
-	result, _ := r.session.RestartChecker(units).Check(ctx, restartcheck.ReferencesCheck, restartcheck.Restart{Ordinal: ordinal, Revision: record.FromRevision})
+	result, _ := r.session.RestartChecker(nodeStates).Check(ctx, restartcheck.ReferencesCheck,
+		restartcheck.Restart{Ordinal: ordinal, Revision: record.FromRevision})
 	if result.Verdict != restartcheck.Refused {
 		return ""
 	}
 	return result.Message
 }
 
-// onlyAddsWorkingHaltHeight reports whether a restart only adds a halt height, and another validator already signs with
-// that setting. The setting is then not why the node fails. A rollback would do harm, because the node would pass the
-// height with the previous binary.
-func (r *Runner) onlyAddsWorkingHaltHeight(ctx context.Context, units *workload.NodeStates, ordinal int) bool {
-	record, unit := r.PendingTransition(ordinal), units.ByOrdinal[ordinal]
+// onlyAddsWorkingHaltHeight reports whether a restart only adds a halt height (the height at which the node stops for
+// an upgrade), and another validator already signs with that setting. The setting is then not why the node fails. A
+// rollback would do harm, because the node would run past that height with the previous binary.
+func (r *Runner) onlyAddsWorkingHaltHeight(ctx context.Context, nodeStates *workload.NodeStates, ordinal int) bool {
+	record, nodeState := r.PendingTransition(ordinal), nodeStates.ByOrdinal[ordinal]
 	signsWithHaltHeight := func(validator census.Validator) bool {
 		return r.PendingTransition(validator.Ordinal) == nil && plan.IsAvailable(r.LastCensus, validator) &&
-			workload.HaltHeight(workload.NodeContainer(validator.Pod)) == unit.HaltHeight
+			workload.HaltHeight(workload.NodeContainer(validator.Pod)) == nodeState.HaltHeight
 	}
-	if unit.HaltHeight == 0 || unit.PodRevision != record.ToRevision {
+	if nodeState.HaltHeight == 0 || nodeState.PodRevision != record.ToRevision {
 		return false
 	}
 	if r.LastCensus == nil || !slices.ContainsFunc(r.LastCensus.Validators, signsWithHaltHeight) {
@@ -68,12 +70,12 @@ func (r *Runner) onlyAddsWorkingHaltHeight(ctx context.Context, units *workload.
 // rollbackAttempts bounds how often a pod may come back with the wrong revision.
 const rollbackAttempts = 3
 
-// RollBack restores the previous revision of validators whose rollback is recorded in the status. It always returns
-// an error, which reports cause (why the restart failed) and whether the rollback worked.
-func (r *Runner) RollBack(ctx context.Context, units *workload.NodeStates, ordinals roster.Ordinals, cause error) error {
+// RollBack restores the previous revision of validators whose rollback is recorded in the status. cause is why their
+// restart has failed. RollBack returns an error even if the rollback works: that error wraps cause and ErrRolledBack.
+func (r *Runner) RollBack(ctx context.Context, nodeStates *workload.NodeStates, ordinals roster.Ordinals, cause error) error {
 	names := r.JoinNames(ordinals)
 	for _, ordinal := range ordinals {
-		if upgrade := r.RolloutFacts(units).UpgradeBlockingRollback(ordinal, r.PendingTransition(ordinal).ToRevision); upgrade != nil {
+		if upgrade := r.RolloutFacts(nodeStates).UpgradeBlockingRollback(ordinal, r.PendingTransition(ordinal).ToRevision); upgrade != nil {
 			return step.NeedsUser(ordinals, fault.New(fault.TimedOut, "%s cannot be rolled back, because the previous revision predates upgrade %q",
 				names, upgrade.Name).Wrap(cause).
 				WithAdvice("%s", r.predatesUpgradeAdvice(ordinal, upgrade.Height)))
@@ -84,7 +86,7 @@ func (r *Runner) RollBack(ctx context.Context, units *workload.NodeStates, ordin
 	if faulty := slices.DeleteFunc(slices.Clone(ordinals), r.isWorking); len(faulty) > 0 {
 		failed = faulty
 	}
-	proven, err := r.rollBackAndVerify(ctx, units, ordinals)
+	proven, err := r.rollBackAndVerify(ctx, nodeStates, ordinals)
 	switch {
 	case err == nil:
 	case ctx.Err() != nil || fault.HasCode(err, fault.Transient) || fault.HasCode(err, fault.LockLost) ||
@@ -94,7 +96,7 @@ func (r *Runner) RollBack(ctx context.Context, units *workload.NodeStates, ordin
 		return r.stallIfStillCutOff(ordinals.Without(proven), err)
 	case errors.Is(err, errWrongRevision) && r.mayStillAvoidJail(ordinals):
 		return fault.New(fault.TimedOut, "%s keeps reverting the rollback of %s%s",
-			units.ByOrdinal[ordinals[0]].DescribeOtherWriter(), names, gate.JailCountdownSuffix(r.PendingTransition(ordinals[0]), r.LastCensus.Height)).
+			nodeStates.ByOrdinal[ordinals[0]].DescribeOtherWriter(), names, gate.JailCountdownSuffix(r.PendingTransition(ordinals[0]), r.LastCensus.Height)).
 			WithAdvice("suspend the tool that manages %s, or %s in its manifest; %s, which you can follow with: %s",
 				r.session.Layout.Workload(ordinals[0]), remedy.FixTemplate.WithText("revert the pod template"),
 				remedy.Wait.WithText("reconcile continues the rollback"), remedy.Status())
@@ -142,7 +144,7 @@ func (r *Runner) isWorking(ordinal int) bool {
 
 // rollBackAndVerify rolls nodes back, and waits until they sign. A node that the quorum needs now is rolled back only
 // after the other nodes sign again.
-func (r *Runner) rollBackAndVerify(ctx context.Context, units *workload.NodeStates, nodes roster.Ordinals) (proven roster.Ordinals, _ error) {
+func (r *Runner) rollBackAndVerify(ctx context.Context, nodeStates *workload.NodeStates, nodes roster.Ordinals) (proven roster.Ordinals, _ error) {
 	for attempt := 1; len(nodes.Without(proven)) > 0; {
 		remaining := nodes.Without(proven)
 		err := r.revertWithRetries(ctx, remaining)
@@ -154,8 +156,8 @@ func (r *Runner) rollBackAndVerify(ctx context.Context, units *workload.NodeStat
 		proven = proven.Union(signing)
 		if errors.Is(err, errWrongRevision) && attempt < rollbackAttempts {
 			attempt++
-			r.session.Warn(remedy.New("%s has reverted the rollback of %s; %s", units.ByOrdinal[remaining[0]].DescribeOtherWriter(), r.JoinNames(remaining),
-				hazard.SelfHealAdvice))
+			r.session.Warn(remedy.New("%s has reverted the rollback of %s; %s", nodeStates.ByOrdinal[remaining[0]].DescribeOtherWriter(),
+				r.JoinNames(remaining), hazard.SelfHealAdvice))
 		} else if err != nil {
 			return proven, err
 		}
@@ -163,7 +165,8 @@ func (r *Runner) rollBackAndVerify(ctx context.Context, units *workload.NodeStat
 	return proven, nil
 }
 
-// mayStillAvoidJail reports whether a validator runs the failed revision again, and is not jailed yet.
+// mayStillAvoidJail reports whether any of the validators runs the failed revision again (FromRevision of its
+// rollback), and the running chain has not yet reached the height at which it is jailed.
 func (r *Runner) mayStillAvoidJail(ordinals roster.Ordinals) bool {
 	return r.LastCensus != nil && !r.LastCensus.IsHalted() && slices.ContainsFunc(ordinals, func(o int) bool {
 		record := r.PendingTransition(o)
@@ -172,7 +175,7 @@ func (r *Runner) mayStillAvoidJail(ordinals roster.Ordinals) bool {
 }
 
 // stallRollback completes the successful rollbacks of a batch, and marks the others as needing manual intervention.
-// failure is the error of the rollback, and cause is the error that made it necessary.
+// rollbackErr is the error of the rollback, and cause is the error that made the rollback necessary.
 func (r *Runner) stallRollback(ctx context.Context, batch, proven roster.Ordinals, rollbackErr, cause error) error {
 	// A node that still signs with the failed revision was not rolled back, because the quorum needs it. Cancel its
 	// rollback, which would otherwise block the operation that fixes the other nodes.
@@ -223,22 +226,23 @@ func (r *Runner) revertWithRetries(ctx context.Context, ordinals roster.Ordinals
 func (r *Runner) RevertPods(ctx context.Context, ordinals roster.Ordinals) error {
 	refused := gate.Refusals{}
 	for _, ordinal := range ordinals {
-		units, err := r.PauseRollouts(ctx)
+		nodeStates, err := r.PauseRollouts(ctx)
 		if err != nil {
 			return err
 		}
-		record, unit := r.PendingTransition(ordinal), units.ByOrdinal[ordinal]
-		record.ToRevision, err = r.restoreTemplate(ctx, units, ordinal, record.ToRevision)
+		record, nodeState := r.PendingTransition(ordinal), nodeStates.ByOrdinal[ordinal]
+		record.ToRevision, err = r.restoreTemplate(ctx, nodeStates, ordinal, record.ToRevision)
 		if fault.HasCode(err, fault.Config) || fault.HasCode(err, fault.Refused) {
 			refused[ordinal] = err
 			continue
 		} else if err != nil {
 			return err
 		}
-		if unit.Pod != nil && unit.PodRevision != record.ToRevision {
-			record.Pod = string(unit.Pod.UID)
-		} else if gate.OldPodStillExists(unit, record) {
-			record.Pod = "" // the first deletion never happened
+		// record.Pod is the UID of the pod to delete.
+		if nodeState.Pod != nil && nodeState.PodRevision != record.ToRevision {
+			record.Pod = string(nodeState.Pod.UID)
+		} else if gate.OldPodStillExists(nodeState, record) {
+			record.Pod = "" // the failed restart never deleted the pod, so it still has the right revision
 		}
 		if err := r.BeginTransitions(ctx, map[int]*v1alpha1.Transition{ordinal: record}); err != nil {
 			return err
@@ -252,9 +256,9 @@ func (r *Runner) RevertPods(ctx context.Context, ordinals roster.Ordinals) error
 	return refused.Err()
 }
 
-// restoreTemplate makes a node's StatefulSet create pods of an earlier revision. It returns the name of that
-// revision, which may have changed.
-func (r *Runner) restoreTemplate(ctx context.Context, units *workload.NodeStates, ordinal int, revision string) (string, error) {
-	templates, err := r.session.Workload.Apply(ctx, r.RolloutFacts(units).UpdatesToRollBack(ordinal, revision), r.session.WorkloadChange())
+// restoreTemplate makes a node's StatefulSet create pods of an earlier revision. It returns the name under which the
+// StatefulSet knows that revision now, which can differ from revision.
+func (r *Runner) restoreTemplate(ctx context.Context, nodeStates *workload.NodeStates, ordinal int, revision string) (string, error) {
+	templates, err := r.session.Workload.Apply(ctx, r.RolloutFacts(nodeStates).UpdatesToRollBack(ordinal, revision), r.session.WorkloadChange())
 	return cmp.Or(templates[ordinal], revision), err
 }

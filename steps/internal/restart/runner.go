@@ -28,11 +28,11 @@ type Runner struct {
 	session          *step.Session
 	redials          redialState
 	signingPods      []types.UID       // the pods that this run has seen sign
-	unscheduledNodes roster.Ordinals   // the nodes whose pods were unscheduled at the last poll
-	syncedPods       map[int]syncedPod // by ordinal
+	unscheduledNodes roster.Ordinals   // the chain nodes whose pods could not be scheduled at the last poll
+	syncedPods       map[int]syncedPod // by ordinal: the new pods whose chain nodes have synced
 }
 
-// New returns a Runner for the restarts that the current run starts.
+// New returns a Runner for new restarts. To finish the restarts of an earlier run instead, set its ResumesEarlierRun.
 func New(session *step.Session, timeouts readiness.Patience) *Runner {
 	return &Runner{Gate: gate.New(session, timeouts), session: session, syncedPods: map[int]syncedPod{}}
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/transition"
 )
 
-// errUnscheduled is in the error of a restart whose new pod found no Kubernetes node, for a reason other
-// than its template.
+// errUnscheduled is wrapped in the error of a restart whose new pod was not scheduled in time, for a reason other than
+// its template.
 var errUnscheduled = errors.New("the new pod could not be scheduled")
 
 // failedOnlyToSchedule reports whether every failed restart has a cause other than the new pod template. There are two
@@ -31,15 +31,16 @@ func (r *Runner) failedOnlyToSchedule(ctx context.Context, failed roster.Ordinal
 	})
 }
 
-// wasJailedBeforeStart reports whether a validator was jailed before its new pod was created. That happens if the
-// previous pod was on an unreachable Kubernetes node.
+// wasJailedBeforeStart reports whether a validator was jailed before its new pod was created. That can happen if the
+// previous pod was on an unreachable Kubernetes node, where its deletion could not finish.
 func (r *Runner) wasJailedBeforeStart(ordinal int) bool {
 	record := r.PendingTransition(ordinal)
 	if !r.isJailed(ordinal) || record.JailHeight == 0 || !transition.CanRollBack(record) {
 		return false
 	}
 	snapshot := r.LastCensus
-	pod, jailedAt := snapshot.NodeStates.ByOrdinal[ordinal].Pod, snapshot.BlockTime.Add(-time.Duration(snapshot.Height-record.JailHeight)*snapshot.BlockInterval)
+	pod := snapshot.NodeStates.ByOrdinal[ordinal].Pod
+	jailedAt := snapshot.BlockTime.Add(-time.Duration(snapshot.Height-record.JailHeight) * snapshot.BlockInterval)
 	if pod == nil || string(pod.UID) == record.Pod {
 		return true
 	}

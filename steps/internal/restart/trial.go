@@ -27,17 +27,20 @@ import (
 )
 
 // This file implements the trial period of a restarted node: after its first signatures, the new pod must stay ready
-// and must not exit. That catches faults that appear late, such as a wrong liveness probe. The restart's record in the
-// ValidatorNetwork's status (its "transition") holds the trial's length, and the jail deadline: the height by which the
-// validator must sign again, or be rolled back, to avoid being jailed.
+// and must not exit. That catches faults that appear late, such as a wrong liveness probe.
+//
+// The restart's record in the ValidatorNetwork's status (its "transition") holds the trial's length, and the jail
+// deadline (JailHeight). The validator must sign again before that height, if necessary after a rollback, or it is
+// jailed.
 
 // statusDelay is how long the kubelet may take to report a container that has ended.
 const statusDelay = 5 * time.Second
 
-// SetTrialPeriod sets how long the new pod must stay ready. isFirst is true until a validator of this rolling restart
-// has passed its trial; the first trial is longer.
-func SetTrialPeriod(ctx context.Context, session *step.Session, units *workload.NodeStates, ordinal int, record *v1alpha1.Transition, isFirst bool) error {
-	record.TrialSeconds = units.ByOrdinal[ordinal].MinReadySeconds
+// SetTrialPeriod sets in record how long the new pod must stay ready. isFirst is true until another node of this
+// rolling restart has passed its trial with the template. The first trial can be longer than minReadySeconds: it also
+// covers spec.safety.trialSeconds, and the time in which a changed probe could fail.
+func SetTrialPeriod(ctx context.Context, session *step.Session, nodeStates *workload.NodeStates, ordinal int, record *v1alpha1.Transition, isFirst bool) error {
+	record.TrialSeconds = nodeStates.ByOrdinal[ordinal].MinReadySeconds
 	if !isFirst || control.Disabled("trial") {
 		return nil
 	}
@@ -45,8 +48,8 @@ func SetTrialPeriod(ctx context.Context, session *step.Session, units *workload.
 	if record.FromRevision == record.ToRevision {
 		return nil
 	}
-	previous, previousErr := session.RestartChecker(units).PodFromRevision(ctx, ordinal, record.FromRevision)
-	next, nextErr := session.RestartChecker(units).PodFromRevision(ctx, ordinal, record.ToRevision)
+	previous, previousErr := session.RestartChecker(nodeStates).PodFromRevision(ctx, ordinal, record.FromRevision)
+	next, nextErr := session.RestartChecker(nodeStates).PodFromRevision(ctx, ordinal, record.ToRevision)
 	if err := cmp.Or(previousErr, nextErr); fault.HasCode(err, fault.Config) {
 		session.Log.Warn("whether the pod template changes a probe is unknown", "error", err)
 		return nil
@@ -64,18 +67,20 @@ func SetTrialPeriod(ctx context.Context, session *step.Session, units *workload.
 // syncedPod is a new pod whose node has synced.
 type syncedPod struct {
 	pod             types.UID
-	exitsBeforeSync int32 // container exits before it synced; a node may exit while its peers or its signer are not up yet
-	// transition is the pod's restart. RecheckTrials needs it after it has been removed from the status.
+	exitsBeforeSync int32 // tolerated container exits: a node can exit while its peers or its signer are not up yet
+	// transition is the record of the pod's restart. RecheckTrials needs the record after it has been removed from the
+	// status.
 	transition *v1alpha1.Transition
 }
 
-// checkNoExitSinceSync returns an error if a container has exited in a new pod after its node had synced.
+// checkNoExitSinceSync returns an error if a container has exited in a new pod after its node had synced. The first
+// call that finds the node synced stores the pod's exit count in syncedPods, for comparison by later calls.
 func (r *Runner) checkNoExitSinceSync(ctx context.Context, snapshot *census.Census, ordinal int, record *v1alpha1.Transition) error {
 	pod := snapshot.NodeStates.ByOrdinal[ordinal].Pod
 	onTrial := transition.TraitsOf(record).IsRollingRestart && (record.FromRevision != record.ToRevision || record.TrialSeconds > 0)
 	hasNewPod := pod != nil && pod.DeletionTimestamp == nil && string(pod.UID) != record.Pod
 	if !onTrial || !hasNewPod || gate.CheckSettingsAccepted(snapshot.NodeStates, ordinal) != nil {
-		return nil //nolint:nilerr // the proof reports rejected settings once the node signs with the previous ones
+		return nil //nolint:nilerr // Prove reports rejected settings, once the node signs with its previous settings
 	}
 	previous := r.syncedPods[ordinal]
 	synced, _ := snapshot.IsSynced(snapshot.Get(ordinal))
@@ -92,17 +97,17 @@ func (r *Runner) checkNoExitSinceSync(ctx context.Context, snapshot *census.Cens
 // errTrialFailed is wrapped in the error of a pod that worked at first, and then exited.
 var errTrialFailed = errors.New("failed after it had started")
 
-// RecheckTrials returns an error if a node that this run has verified has failed since. Its revision then counts as
-// failed, so that reconcile does not continue the rollout.
+// RecheckTrials returns an error if a node that this run has verified has failed since. If the node got a new revision,
+// that revision is marked as failed, so that reconcile does not continue the rollout.
 func (r *Runner) RecheckTrials(ctx context.Context, snapshot *census.Census) error {
 	for _, ordinal := range slices.Sorted(maps.Keys(r.syncedPods)) {
-		t := r.syncedPods[ordinal].transition
-		failure := r.checkNoExitSinceSync(ctx, snapshot, ordinal, t)
+		record := r.syncedPods[ordinal].transition
+		failure := r.checkNoExitSinceSync(ctx, snapshot, ordinal, record)
 		if failure == nil || r.awaitsUpgrade(snapshot.NodeStates.ByOrdinal[ordinal].Pod) {
 			continue
 		}
-		if t.FromRevision != t.ToRevision {
-			failed := r.RolloutFacts(snapshot.NodeStates).RevisionsOfSameChange(ordinal, t.ToRevision)
+		if record.FromRevision != record.ToRevision {
+			failed := r.RolloutFacts(snapshot.NodeStates).RevisionsOfSameChange(ordinal, record.ToRevision)
 			if err := r.UpdateStatus(ctx, func(vnet *v1alpha1.ValidatorNetwork) { network.FailRollout(vnet, failed...) }); err != nil {
 				return err
 			}
@@ -113,8 +118,9 @@ func (r *Runner) RecheckTrials(ctx context.Context, snapshot *census.Census) err
 	return nil
 }
 
-// checkTrialPeriod returns what a node still has to do: remainingStep, or the rest of its trial period once
-// remainingStep is empty. While the validator signs, its jail deadline is cleared. It gets a new deadline if it stops
+// checkTrialPeriod describes what a node still has to do. remainingStep is that description without the trial, such as
+// "to sync", and is returned unchanged unless it is empty. Otherwise the node signs, and only the rest of its trial
+// remains. While the validator signs during its trial, its jail deadline is cleared. It gets a new deadline if it stops
 // signing.
 func (p *prover) checkTrialPeriod(ctx context.Context, snapshot *census.Census, ordinal int, remainingStep string) (string, error) {
 	record, validator, pod := p.PendingTransition(ordinal), snapshot.Get(ordinal), snapshot.NodeStates.ByOrdinal[ordinal].Pod
@@ -151,8 +157,8 @@ func (p *prover) checkTrialPeriod(ctx context.Context, snapshot *census.Census, 
 }
 
 // setLateDeadline handles a validator that was not signing before its restart, and so got no jail deadline. It sets the
-// deadline once the node has synced or fails to start. More waiting cannot help then, and a rollback could still
-// prevent the jailing.
+// deadline once the node has synced or fails to start. From then on, the node has no reason to need more time, and a
+// rollback could still prevent the jailing.
 func (r *Runner) setLateDeadline(ctx context.Context, snapshot *census.Census, validator *census.Validator, record *v1alpha1.Transition) error {
 	if record.JailHeight > 0 || record.Pause ||
 		!transition.IsRestartWithRollback(record) || control.Disabled("late-deadline") {
@@ -166,6 +172,8 @@ func (r *Runner) setLateDeadline(ctx context.Context, snapshot *census.Census, v
 		return nil
 	}
 	blocksUntilJail := gate.JailBudgetIfKnown(ctx, r.session, snapshot, validator)
+	// Set no deadline unless there is time for a rollback. A node that has started also needs the time of one restart
+	// to show that it signs.
 	if blocksUntilJail < r.RestartBlocks(snapshot) || !failsToStart && blocksUntilJail < 2*r.RestartBlocks(snapshot) {
 		return nil
 	}

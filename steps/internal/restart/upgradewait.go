@@ -31,16 +31,16 @@ import (
 // snapshotMaxAge is how long the last snapshot of the chain stays valid while polls fail.
 const snapshotMaxAge = 10 * time.Second
 
-// HasRecentSnapshot reports whether the last snapshot of the chain is recent. pollInterval is the time in which no poll
-// was due, and does not count toward the snapshot's age.
+// HasRecentSnapshot reports whether the last snapshot of the chain (LastCensus) is recent. pollInterval is added to the
+// allowed age, because the caller takes no snapshot between two polls.
 func (r *Runner) HasRecentSnapshot(pollInterval time.Duration) bool {
 	return r.LastCensus != nil && time.Since(r.LastCensus.TakenAt) < snapshotMaxAge+pollInterval
 }
 
 // IsUpgradeWaiting reports whether the chain is halted and an upgrade may need the lock to resume it.
-func (r *Runner) IsUpgradeWaiting(ctx context.Context, pulse *step.BlockMonitor) bool {
-	observed := r.HasRecentSnapshot(0)
-	if observed && !pulse.IsHaltSuspected() {
+func (r *Runner) IsUpgradeWaiting(ctx context.Context, blockMonitor *step.BlockMonitor) bool {
+	hasSnapshot := r.HasRecentSnapshot(0)
+	if hasSnapshot && !blockMonitor.IsHaltSuspected() {
 		return false
 	}
 	vnet, err := r.session.Store.Get(ctx)
@@ -48,24 +48,24 @@ func (r *Runner) IsUpgradeWaiting(ctx context.Context, pulse *step.BlockMonitor)
 		return false
 	}
 	upgrades := rollout.FutureUpgrades(vnet)
-	if observed && !r.LastCensus.IsHalted() {
+	if hasSnapshot && !r.LastCensus.IsHalted() {
 		// Ignore halt heights that the chain has not reached. The rolling restart that sets a halt height stops block
 		// proposers, and the wait for an absent proposer can look like a halt.
 		upgrades = slices.DeleteFunc(upgrades, func(entry v1alpha1.UpgradeSpec) bool { return entry.HaltHeight > r.LastCensus.Height+1 })
 	}
-	haltedForUpgrade := len(upgrades) > 0 && pulse.IsHaltSuspected()
-	return haltedForUpgrade || !observed && r.hasAnyExitedForUpgrade(ctx, upgrades)
+	haltedForUpgrade := len(upgrades) > 0 && blockMonitor.IsHaltSuspected()
+	return haltedForUpgrade || !hasSnapshot && r.hasAnyExitedForUpgrade(ctx, upgrades)
 }
 
 // hasAnyExitedForUpgrade reports whether a node has exited at the height of one of the upgrades, or of an upgrade that
 // is not in spec.upgrades yet. The exit is the only evidence then, because such a node cannot report that the chain is
 // halted.
 func (r *Runner) hasAnyExitedForUpgrade(ctx context.Context, upgrades []v1alpha1.UpgradeSpec) bool {
-	units, err := r.session.Workload.List(ctx)
+	nodeStates, err := r.session.Workload.List(ctx)
 	if err != nil || control.Disabled("yield-to-exited-nodes") {
 		return false
 	}
-	return slices.ContainsFunc(slices.Collect(maps.Values(units.Pods())), func(pod *corev1.Pod) bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(nodeStates.Pods())), func(pod *corev1.Pod) bool {
 		return HasExitedForUpgrade(pod, upgrades) || r.awaitsUpgrade(pod)
 	})
 }
@@ -85,9 +85,9 @@ func HasExitedForUpgrade(pod *corev1.Pod, upgrades []v1alpha1.UpgradeSpec) bool 
 	})
 }
 
-// awaitsUpgrade reports whether a pod's node has exited for an upgrade that has not started, with or without an entry
-// in spec.upgrades. An exit below the chain's height does not count: that node is replaying old blocks, and has reached
-// a past upgrade.
+// awaitsUpgrade reports whether a pod's node has exited for an upgrade that has not started. An upgrade without an
+// entry in spec.upgrades counts too, unless the node has exited below the chain's height: such a node is replaying old
+// blocks, and has reached a past upgrade.
 func (r *Runner) awaitsUpgrade(pod *corev1.Pod) bool {
 	vnet := r.session.Network
 	upgrades := rollout.FutureUpgrades(vnet)
@@ -101,7 +101,8 @@ func (r *Runner) awaitsUpgrade(pod *corev1.Pod) bool {
 }
 
 // hasMissedUpgrade reports whether a pod's node has exited for an upgrade, and the ValidatorNetwork has the condition
-// UpgradeUnprepared. It ignores the height, which validators outside this network may have passed long ago.
+// UpgradeUnprepared. Unlike awaitsUpgrade, it accepts an exit below the chain's height, because validators outside this
+// network may have continued the chain since the upgrade.
 func (r *Runner) hasMissedUpgrade(pod *corev1.Pod) bool {
 	exit := workload.LastExit(pod)
 	return exit != nil && nodelog.LastMessage(exit.Message, nodelog.UpgradeNeeded).Height > 0 && r.upgradeUnpreparedCondition() != nil
@@ -117,8 +118,8 @@ func (r *Runner) upgradeUnpreparedCondition() *metav1.Condition {
 }
 
 // lagsBehindUpgrade reports whether a node has exited for an upgrade that has already started on the other nodes.
-func (r *Runner) lagsBehindUpgrade(unit workload.NodeState) bool {
-	return rollout.UpgradeThatOutdatesPod(r.session.Network, unit) != nil && HasExitedForUpgrade(unit.Pod, r.session.Network.Spec.Upgrades)
+func (r *Runner) lagsBehindUpgrade(nodeState workload.NodeState) bool {
+	return rollout.UpgradeThatOutdatesPod(r.session.Network, nodeState) != nil && HasExitedForUpgrade(nodeState.Pod, r.session.Network.Spec.Upgrades)
 }
 
 // CheckNoUpgradeMissed returns an error if the rest of the chain has applied an upgrade while a validator was
@@ -126,13 +127,14 @@ func (r *Runner) lagsBehindUpgrade(unit workload.NodeState) bool {
 // new binary, and that operation needs the lock.
 func (r *Runner) CheckNoUpgradeMissed(ctx context.Context, snapshot *census.Census, ordinal int) error {
 	history, ok := r.session.Adapter.(chain.UpgradeHistory)
-	sources, validator := r.session.DataSources(snapshot), snapshot.Get(ordinal)
-	// If the restart can be rolled back, its untested pod template may be why the node fails, so the rollback comes
-	// first.
+	queryableNodes, validator := r.session.DataSources(snapshot), snapshot.Get(ordinal)
+	// Report nothing if the restart can be rolled back. Its untested pod template may be why the node fails, so the
+	// rollback comes first.
 	if !ok || validator == nil || transition.CanRollBack(r.PendingTransition(ordinal)) {
 		return nil
 	}
-	if len(sources) == 0 || len(roster.WithoutFollowers(snapshot.SyncedNodes())) > 0 ||
+	// Report nothing if no node can be queried, or if a validator of this network is still synced with the chain.
+	if len(queryableNodes) == 0 || len(roster.WithoutFollowers(snapshot.SyncedNodes())) > 0 ||
 		control.Disabled("yield-to-upgrade") {
 		return nil
 	}
@@ -141,7 +143,7 @@ func (r *Runner) CheckNoUpgradeMissed(ctx context.Context, snapshot *census.Cens
 		return nil //nolint:nilerr // the next poll checks again
 	}
 	for _, entry := range rollout.FutureUpgrades(vnet) {
-		appliedHeight, err := history.AppliedUpgrade(ctx, sources[0].Endpoint, entry.Name)
+		appliedHeight, err := history.AppliedUpgrade(ctx, queryableNodes[0].Endpoint, entry.Name)
 		crashing := validator.Node == nil && validator.Pod != nil && workload.IsCrashLooping(validator.Pod)
 		stopped := crashing || validator.Node != nil && validator.Node.Height == appliedHeight
 		appliedDuringRestart := err == nil && appliedHeight > 0 && appliedHeight >= r.PendingTransition(ordinal).Height
@@ -155,11 +157,11 @@ func (r *Runner) CheckNoUpgradeMissed(ctx context.Context, snapshot *census.Cens
 }
 
 // upgradeAdvice is the next step for a node that has halted for an upgrade.
-func (r *Runner) upgradeAdvice(unit workload.NodeState) remedy.Advice {
+func (r *Runner) upgradeAdvice(nodeState workload.NodeState) remedy.Advice {
 	if condition := r.upgradeUnpreparedCondition(); condition != nil {
 		return network.AdviceFromMessage(r.session.Network, condition.Message)
 	}
-	if len(rollout.FutureUpgrades(r.session.Network)) == 0 && !r.lagsBehindUpgrade(unit) {
+	if len(rollout.FutureUpgrades(r.session.Network)) == 0 && !r.lagsBehindUpgrade(nodeState) {
 		return remedy.New("run: %s", remedy.UpgradeTo("IMAGE"))
 	}
 	return remedy.New("reconcile deploys the upgrade, or run: %s", remedy.Upgrade())

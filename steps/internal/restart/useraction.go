@@ -17,8 +17,8 @@ import (
 var ErrUpgradeNeedsLock = errors.New("an upgrade needs the lock")
 
 // AwaitUserAction waits until a manual action, such as starting a remote signer, has taken effect. action describes the
-// action for the user, and checkDone is polled to detect it. If the operation was left by an earlier run, no user is
-// watching, so checkDone is called only once.
+// action for the user, and checkDone is polled to detect it. If this process only resumes an interrupted operation, no
+// user is watching, so checkDone is called only once.
 //
 // After a timeout, or if a chain upgrade needs the network's lock, the validator's operation is marked in the status as
 // stalled (needing a user).
@@ -31,10 +31,10 @@ func (r *Runner) AwaitUserAction(
 	}
 	const waitingFor = "the new signer"
 	err := r.WaitWithActions(ctx, waitingFor, limit, r.Timeouts.ReadyPoll,
-		func(ctx context.Context, pulse *step.BlockMonitor, effects *gate.PodActions) (step.PollResult, error) {
-			outcome, err := checkDone(ctx, effects)
+		func(ctx context.Context, blockMonitor *step.BlockMonitor, podActions *gate.PodActions) (step.PollResult, error) {
+			outcome, err := checkDone(ctx, podActions)
 			keepsWaiting := !outcome.EndsWait() && (err == nil || fault.HasCode(err, fault.Transient))
-			if keepsWaiting && r.IsUpgradeWaiting(ctx, pulse) {
+			if keepsWaiting && r.IsUpgradeWaiting(ctx, blockMonitor) {
 				return step.Failed(ErrUpgradeNeedsLock), nil
 			}
 			outcome.WaitingFor = action
@@ -45,7 +45,9 @@ func (r *Runner) AwaitUserAction(
 	}
 	name := r.session.Layout.Name(ordinal)
 	advice := remedy.New("then follow it with: %s", remedy.On(transition.TraitsOf(r.PendingTransition(ordinal)).FinishingOperation, name))
-	if r.LastCensus != nil && workload.LastExit(r.LastCensus.NodeStates.ByOrdinal[ordinal].Pod) != nil { // a node also exits if it only lacks its signer
+	// An exit of the node need not be a fault, because a node also exits if it only lacks its signer. The advice is
+	// therefore conditional.
+	if r.LastCensus != nil && workload.LastExit(r.LastCensus.NodeStates.ByOrdinal[ordinal].Pod) != nil {
 		advice = remedy.New("%s; if the node exits although the signer runs, %s and run %s", advice,
 			remedy.FixNode.WithText("fix the pod"), remedy.Roll(name))
 	}

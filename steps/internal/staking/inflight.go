@@ -22,7 +22,7 @@ import (
 // ended before it learned the result. They are stored in status.roster, the ValidatorNetwork's list of validators. A
 // new run must wait for them, because they can still change the validator set.
 
-// These final states are determined in this package. No chain adapter reports them.
+// Further final states of a transaction. This package determines them; no chain adapter reports them.
 const (
 	txEffective chain.TxState = "shown in the validator's record"
 	txForgotten chain.TxState = "forgotten at a user's request"
@@ -58,8 +58,9 @@ func queryOutcome(ctx context.Context, session *step.Session, ordinal int) (chai
 	return result, nil
 }
 
-// showsEffect reports whether a staking record shows the effect of a transaction. It replaces the check of the
-// account sequence on chains that have none. None of those chains supports key rotation.
+// showsEffect reports whether a staking record shows the effect of a transaction. It is for chains without account
+// sequences, on which a used sequence cannot show that a transaction was included. None of those chains supports key
+// rotation.
 func showsEffect(record chain.StakingRecord, kind v1alpha1.TxKind) bool {
 	if kind == v1alpha1.TxUnstake {
 		return !census.Validator{StakingRecord: record}.IsStaked()
@@ -110,8 +111,9 @@ func RemoveSettledTxs(ctx context.Context, session *step.Session) error {
 	return nil
 }
 
-// AwaitInFlight waits until no transaction of an earlier run can be included any more. It returns an error if a
-// transaction without a timeout height stays pending, unless this run asks for the same change.
+// AwaitInFlight waits until no transaction of an earlier run can be included any more. A transaction without a timeout
+// height can stay pending forever. If such a transaction is overdue, AwaitInFlight returns an error, unless this run
+// asks for the same change.
 func AwaitInFlight(ctx context.Context, session *step.Session) error {
 	const planning = false
 	return awaitAll(ctx, session, planning)
@@ -125,6 +127,7 @@ func AwaitInFlightUnlessHalted(ctx context.Context, session *step.Session) error
 	return awaitAll(ctx, session, planning)
 }
 
+// awaitAll waits for each in-flight transaction. planning selects the rules of AwaitInFlightUnlessHalted.
 func awaitAll(ctx context.Context, session *step.Session, planning bool) error {
 	for _, ordinal := range network.ValidatorsWithTxInFlight(session.Network) {
 		state, err := awaitOutcome(ctx, session, ordinal, planning)
@@ -167,6 +170,8 @@ const (
 // that lag, and for their transaction index.
 const graceBlocks = 10
 
+// awaitOutcome waits for a validator's in-flight transaction, and removes it from status.roster once its outcome is
+// known. If unlessHalted is true, a halted chain ends the wait.
 func awaitOutcome(ctx context.Context, session *step.Session, ordinal int, unlessHalted bool) (end waitResult, err error) {
 	tx := network.InFlightTxOf(session.Network, ordinal)
 	if tx == nil {
@@ -175,25 +180,26 @@ func awaitOutcome(ctx context.Context, session *step.Session, ordinal int, unles
 	description := "the outcome of " + describeTx(session, ordinal, tx)
 	limit := step.WaitLimit{Blocks: tx.Until - tx.Height + graceBlocks, MinDuration: time.Minute}
 	var result chain.TxOutcome
-	err = session.WaitOnBlocks(ctx, description, limit, pollInterval, func(ctx context.Context, progress *step.BlockMonitor) (_ step.PollResult, err error) {
-		result, err = queryOutcome(ctx, session, ordinal)
-		if err == nil && result.State != chain.TxPending {
+	err = session.WaitOnBlocks(ctx, description, limit, pollInterval,
+		func(ctx context.Context, blockMonitor *step.BlockMonitor) (_ step.PollResult, err error) {
+			result, err = queryOutcome(ctx, session, ordinal)
+			if err == nil && result.State != chain.TxPending {
+				return step.Done(), nil
+			}
+			switch {
+			case unlessHalted && (blockMonitor.IsHaltSuspected() || blockMonitor.BlockCount() == 0 && isChainDown(ctx, session)):
+				end = waitHalted
+			case err != nil:
+				return step.PollResult{}, err
+			case tx.Expires && blockMonitor.IsIdle(): // the chain waits for a transaction, so no mempool has this one
+				result.State = txDropped
+			case !tx.Expires && (result.Height >= tx.Until || blockMonitor.IsIdle()):
+				end = waitOverdue
+			default:
+				return step.Waitingf("a block with it, or block %d", tx.Until), nil
+			}
 			return step.Done(), nil
-		}
-		switch {
-		case unlessHalted && (progress.IsHaltSuspected() || progress.BlockCount() == 0 && isChainDown(ctx, session)):
-			end = waitHalted
-		case err != nil:
-			return step.PollResult{}, err
-		case tx.Expires && progress.IsIdle(): // a transaction in a mempool would cause a block
-			result.State = txDropped
-		case !tx.Expires && (result.Height >= tx.Until || progress.IsIdle()):
-			end = waitOverdue
-		default:
-			return step.Waitingf("a block with it, or block %d", tx.Until), nil
-		}
-		return step.Done(), nil
-	})
+		})
 	switch {
 	case err != nil && ctx.Err() == nil:
 		return end, fault.Describe(err).ToError(fault.CodeOf(err)).

@@ -22,14 +22,16 @@ func MonikerAndProfile(session *step.Session, ordinal int) (moniker string, prof
 	}
 }
 
-// NewStakeRequest returns the request that stakes a validator. The caller sets its Origin.
+// NewStakeRequest returns the request that stakes a validator. displace decides which validators it may push out of a
+// full active set. The caller sets the request's Origin.
 func NewStakeRequest(session *step.Session, ordinal int, validatorKeys keys.Validator, displace chain.DisplacementCheck) chain.StakeRequest {
 	request := chain.StakeRequest{Keys: validatorKeys, Amount: session.Network.Spec.Stake.Amount, Displace: displace}
 	request.Moniker, request.Profile = MonikerAndProfile(session, ordinal)
 	return request
 }
 
-// Unjail sends a validator's unjail transaction. The caller has checked its node and the quorum.
+// Unjail sends a validator's unjail transaction. The caller must have checked that the validator's node is synced, and
+// that the chain keeps its quorum.
 func (sender *Sender) Unjail(ctx context.Context, validatorKeys keys.Validator, displace chain.DisplacementCheck) (chain.Receipt, error) {
 	return sender.Transact(ctx, validatorKeys, v1alpha1.TxUnjail, func(origin chain.Origin) (chain.Receipt, error) {
 		return sender.session.Adapter.Unjail(ctx, chain.UnstakeRequest{Keys: validatorKeys, Origin: origin, Displace: displace})

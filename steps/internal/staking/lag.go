@@ -7,8 +7,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
 
-// The commits show with a delay that a validator has stopped or resumed signing. A quorum check in that time would use
-// an outdated voting power, so this file delays the next batch of transactions until the commits have caught up.
+// When a validator stops or resumes signing, the commits show that only a few blocks later. A quorum check in between
+// would use an outdated voting power, so this file delays the next batch of transactions until the commits have caught
+// up.
 
 // lagBlocks is how many blocks the commits need to show that a validator has stopped or resumed signing.
 const lagBlocks = 3
@@ -42,5 +43,6 @@ func isSigningAboutToChange(snapshot *census.Census, validator census.Validator)
 	if !snapshot.CountsAsLive(validator.Identity.Address) {
 		return snapshot.SigningStreak(validator.Identity.Address) > 0 || snapshot.OutageWouldCostSignatures(validator)
 	}
-	return !workload.IsReady(validator.Pod) || validator.NodeErr != nil || !snapshot.HasSignedSinceStart(validator.Identity.Address, workload.StartedAt(validator.Pod), 1)
+	return !workload.IsReady(validator.Pod) || validator.NodeErr != nil ||
+		!snapshot.HasSignedSinceStart(validator.Identity.Address, workload.StartedAt(validator.Pod), 1)
 }

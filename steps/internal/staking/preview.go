@@ -31,13 +31,16 @@ const (
 // errNoKeys means that the keys that a check needs are unreadable.
 var errNoKeys = errors.New("its keys cannot be read")
 
-// Preview runs the adapter's checks on the transactions of a plan, without sending them. It returns, by the
-// validator's ordinal, the errors that will persist. A temporary obstacle, and a check that gets no response, become
-// warnings of the plan. syncTimeout is how long the operation may wait for nodes to sync before its first transaction.
+// Preview runs the chain adapter's checks on the transactions of a plan, without sending them. It returns, by the
+// validator's ordinal, the errors that will persist. An obstacle that may end before the operation does, and a check
+// that gets no response, are added to the plan's warnings instead. syncTimeout is how long the operation may wait for
+// nodes to sync before its first transaction.
 func Preview(
 	ctx context.Context, session *step.Session, snapshot *census.Census, runPlan *plan.Plan, syncTimeout time.Duration,
 ) (refused map[int]error) {
-	if snapshot.IsHalted() { // no transaction is sent, and the restart of missing pods must not be delayed
+	// Skip the checks on a halted chain. No transaction is sent to it, and the checks would delay the start of missing
+	// pods.
+	if snapshot.IsHalted() {
 		return nil
 	}
 	txs := plannedTxs(session, snapshot, runPlan)
@@ -45,17 +48,18 @@ func Preview(
 	maxRunDuration := syncTimeout + time.Duration(len(runPlan.Batches)*plan.BatchBlocks)*snapshot.BlockInterval
 	refused = map[int]error{}
 	for i, err := range results {
-		tx, title := txs[i], snapshot.DisplayName(txs[i].ordinal)
+		tx, displayName := txs[i], snapshot.DisplayName(txs[i].ordinal)
 		var temporary *chain.TemporaryError
 		switch {
 		case err == nil:
 		case errors.As(err, &temporary) && temporary.Remaining <= maxRunDuration:
 			runPlan.Warnings = append(runPlan.Warnings, remedy.New(
-				"the chain would refuse the %s transaction of %s now, but may accept it when it is due: %s", tx.kind, title, step.ErrorAdvice(err)))
+				"the chain would refuse the %s transaction of %s now, but may accept it when it is due: %s", tx.kind, displayName, step.ErrorAdvice(err)))
 		case isPermanentError(session, err):
-			refused[tx.ordinal] = fault.New(fault.CodeOf(err), "%s: %w", title, err)
+			refused[tx.ordinal] = fault.New(fault.CodeOf(err), "%s: %w", displayName, err)
 		default:
-			runPlan.Warnings = append(runPlan.Warnings, remedy.New("the %s transaction of %s could not be checked: %s", tx.kind, title, step.ToleratedErrorAdvice(err)))
+			runPlan.Warnings = append(runPlan.Warnings,
+				remedy.New("the %s transaction of %s could not be checked: %s", tx.kind, displayName, step.ToleratedErrorAdvice(err)))
 		}
 	}
 	return refused
@@ -63,8 +67,9 @@ func Preview(
 
 // isPermanentError reports whether the real transaction would fail with the same error as its check.
 func isPermanentError(session *step.Session, err error) bool {
-	// An adapter that is not a Previewer may need a binary for its check, and only the image of the later steps is
-	// sure to have that binary. A configuration error of such an adapter is therefore not final.
+	// An adapter that is not a Previewer may need an external binary for its check. This step's container image may
+	// lack that binary although the step that sends the transaction has it. A configuration error of such an adapter is
+	// therefore not final.
 	_, canPreview := session.Adapter.(chain.Previewer)
 	return fault.HasCode(err, fault.Refused) || fault.HasCode(err, fault.Chain) || fault.HasCode(err, fault.Config) && canPreview
 }
@@ -82,17 +87,18 @@ func plannedTxs(session *step.Session, snapshot *census.Census, runPlan *plan.Pl
 	_, canPreview := session.Adapter.(chain.Previewer)
 	joined := map[string]int64{}
 	for _, change := range runPlan.Changes {
-		effect := chain.TxKind(change.Action)
+		txKind := chain.TxKind(change.Action)
+		// Only validators send transactions; their redundant nodes and the non-validator nodes do not.
 		if roster.IsAuxiliary(change.Ordinal) {
 			continue
 		}
-		supported := effect == chain.TxStake || canPreview && (effect == chain.TxUnstake || effect == chain.TxUnjail)
+		supported := txKind == chain.TxStake || canPreview && (txKind == chain.TxUnstake || txKind == chain.TxUnjail)
 		// If an earlier operation has left a transaction in flight, this operation first waits for its outcome. It may
 		// then need no transaction of its own.
 		if supported && network.InFlightTxOf(session.Network, change.Ordinal) == nil {
-			txs = append(txs, plannedTx{change.Ordinal, effect, maps.Clone(joined)})
+			txs = append(txs, plannedTx{change.Ordinal, txKind, maps.Clone(joined)})
 		}
-		if effect == chain.TxStake || effect == chain.TxUnjail {
+		if txKind == chain.TxStake || txKind == chain.TxUnjail {
 			joined[snapshot.Get(change.Ordinal).Identity.Operator] = change.Power
 		}
 	}

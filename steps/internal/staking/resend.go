@@ -15,13 +15,13 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// checkRebroadcast returns nil if it is still safe to broadcast a pending transaction again. If a node has dropped the
-// transaction, the new broadcast changes the validator set later than planned. The safety checks are therefore
-// repeated with the current state.
+// checkRebroadcast returns nil if it is still safe to broadcast a pending transaction again. If the transaction was
+// dropped from the mempool, the new broadcast changes the validator set later than planned. The safety checks are
+// therefore repeated with the current state.
 func (sender *Sender) checkRebroadcast(ctx context.Context, kind v1alpha1.TxKind) error {
 	session := sender.session
-	// The transactions of a batch become due together, and share one snapshot of the pods and the chain. The channel
-	// holds the last snapshot, and also acts as a mutex.
+	// The transactions of a batch are usually rebroadcast at the same time, so they share one snapshot of the pods and
+	// the chain. The channel holds the last snapshot, and also acts as a mutex.
 	snapshot := <-sender.lastSnapshot
 	var err error
 	if !snapshot.IsFresh() {
@@ -72,5 +72,6 @@ func (sender *Sender) requireUnchangedKey(ctx context.Context, kind v1alpha1.TxK
 		return err
 	}
 	return fault.New(fault.Refused, "the Secret of %s changed during the rotation", session.Layout.DisplayName(ordinal)).
-		WithAdvice("%s, then run: %s", remedy.SupplyNewKey.WithText("put key %s into the Secret again", rotation.ToKey), remedy.Rotate(session.Layout.Name(ordinal)))
+		WithAdvice("%s, then run: %s", remedy.SupplyNewKey.WithText("put key %s into the Secret again", rotation.ToKey),
+			remedy.Rotate(session.Layout.Name(ordinal)))
 }

@@ -36,8 +36,9 @@ type Sender struct {
 	// openWrite is the write that still accepts transactions. newestWrite is the write that was started last. Both may
 	// be nil.
 	openWrite, newestWrite *rosterWrite
-	// replacements holds, by ordinal, the value that Close stores in place of a finished transaction. The value is
-	// nil, or an earlier transaction that may still be included.
+	// replacements has an entry, by ordinal, for each transaction that is no longer pending. Close stores the entry's
+	// value as the validator's in-flight transaction. The value is nil, or an earlier transaction that may still be
+	// included.
 	replacements map[int]*v1alpha1.InFlightTx
 }
 
@@ -69,7 +70,7 @@ func (sender *Sender) origin(ordinal int, kind v1alpha1.TxKind) chain.Origin {
 	}
 	origin.RecordTx = func(ctx context.Context, tx chain.InFlightTx) error {
 		err := sender.recordTx(ctx, ordinal, network.ToStoredTx(kind, tx))
-		if err != nil { // the write may have succeeded
+		if err != nil { // the write may have reached the API server despite the error, so let Close undo it
 			const final = false
 			origin.OnSettled(final)
 		}
@@ -78,8 +79,9 @@ func (sender *Sender) origin(ordinal int, kind v1alpha1.TxKind) chain.Origin {
 	origin.OnSettled = func(final bool) {
 		sender.mu.Lock()
 		defer sender.mu.Unlock()
-		// This transaction may repeat an earlier transaction. Unless the result is final, the earlier transaction may
-		// still be included, so it stays recorded.
+		// This transaction may repeat the pending transaction of an earlier run. final is true if this transaction was
+		// included or its account sequence was used. Otherwise the earlier transaction may still be included, so it
+		// stays recorded.
 		if final {
 			earlierTx = nil
 		}
@@ -116,6 +118,7 @@ func (sender *Sender) recordTx(ctx context.Context, ordinal int, tx *v1alpha1.In
 	return write.err
 }
 
+// write stores txs in status.roster, and verifies that the API server has kept them.
 func (sender *Sender) write(ctx context.Context, txs map[int]*v1alpha1.InFlightTx) error {
 	vnet, err := sender.session.Store.UpdateStatus(ctx, sender.session.LockHold.Token(), func(vnet *v1alpha1.ValidatorNetwork) bool {
 		for ordinal, tx := range txs {
@@ -127,7 +130,7 @@ func (sender *Sender) write(ctx context.Context, txs map[int]*v1alpha1.InFlightT
 		return err
 	}
 	for ordinal := range txs {
-		if network.InFlightTxOf(vnet, ordinal) == nil { // the API server prunes unknown fields
+		if network.InFlightTxOf(vnet, ordinal) == nil { // the API server drops a field that an outdated CRD lacks
 			return fault.New(fault.Config, "the ValidatorNetwork CRD has no field status.roster.inFlight, so no later run could wait for the transaction").
 				WithAdvice("update the CRDs: %s", remedy.UpdateCRDs())
 		}

@@ -33,7 +33,8 @@ func SigningKeys(ctx context.Context, session *step.Session, validatorKeys keys.
 	if validatorKeys.OperatorAddress == "" {
 		return validatorKeys, fault.New(fault.Config, "%s has no operator address", session.Layout.DisplayName(validatorKeys.Ordinal)).
 			Because("the chain has no validator with its consensus key, and the network signs offline").
-			WithAdvice("%s", remedy.SetFieldTask(fmt.Sprintf("add {name: %s, operator: ADDRESS} to", session.Layout.Name(validatorKeys.Ordinal)), "spec.stake.validators"))
+			WithAdvice("%s", remedy.SetFieldTask(fmt.Sprintf("add {name: %s, operator: ADDRESS} to", session.Layout.Name(validatorKeys.Ordinal)),
+				"spec.stake.validators"))
 	}
 	return validatorKeys, nil
 }
@@ -86,7 +87,7 @@ func requestSignature(ctx context.Context, session *step.Session, validatorKeys 
 		Kind: kind, JSON: tx.JSON, Account: tx.Account, AccountNumber: tx.AccountNumber, Sequence: tx.Sequence, Key: keys.Address(validatorKeys.Consensus),
 		Operation: string(session.Common.Operation), Names: session.Common.Names, Validators: int32(len(session.DesiredValidators)),
 	}
-	if kind == v1alpha1.TxUnjail { // the unjail operation submits this transaction, even if another operation has prepared it
+	if kind == v1alpha1.TxUnjail { // the user always submits an unjail with the unjail operation, whichever operation has prepared it
 		prepared.Operation, prepared.Names = operation.Unjail, []string{name}
 	}
 	if err := recordPrepared(ctx, session, validatorKeys.Ordinal, prepared); err != nil {
@@ -94,7 +95,8 @@ func requestSignature(ctx context.Context, session *step.Session, validatorKeys 
 	}
 	advice := remedy.ShowTx(name).InNamespace(session.Clients.Namespace).Advice()
 	if kind == v1alpha1.TxRotate {
-		advice = remedy.New("restore the old consensus key in the Secret until the transaction is signed, because a restarted pod needs it; then run: %s", advice)
+		advice = remedy.New("restore the old consensus key in the Secret until the transaction is signed, because a restarted pod needs it; then run: %s",
+			advice)
 	}
 	return fault.New(fault.SignatureRequired, "the %s transaction is prepared, and account %s must sign it", kind, tx.Account).WithAdvice("%s", advice)
 }
@@ -118,11 +120,12 @@ func AcceptSignedTx(ctx context.Context, session *step.Session, keysByOrdinal ma
 	}
 	ordinal, known := session.Layout.Ordinal(signed.Validator)
 	if !known || !session.Network.Spec.Keys.Offline {
-		return fault.New(fault.Config, "the network has no validator %.63q that signs offline", signed.Validator).WithAdvice("submit the file with %s", remedy.SubmitTx("FILE"))
+		return fault.New(fault.Config, "the network has no validator %.63q that signs offline", signed.Validator).
+			WithAdvice("submit the file with %s", remedy.SubmitTx("FILE"))
 	}
 	prepared := network.PreparedTxOf(session.Network, ordinal)
 	if prepared != nil && prepared.SubmittedBy == session.Common.RunUID {
-		return nil // an earlier attempt of this run may have sent it
+		return nil // an earlier attempt of this run has accepted it, and may have sent it, so the checks could now fail
 	}
 	signer, err := offlineSigner(session)
 	if err == nil {
@@ -134,7 +137,7 @@ func AcceptSignedTx(ctx context.Context, session *step.Session, keysByOrdinal ma
 	if err == nil {
 		err = signer.CheckSigned(ctx, network.ToUnsignedTx(prepared), []byte(signed.JSON))
 	}
-	if err != nil || session.LockHold == nil {
+	if err != nil || session.LockHold == nil { // a dry run holds no lock, and records nothing
 		return err
 	}
 	prepared.SubmittedBy = session.Common.RunUID
@@ -142,7 +145,7 @@ func AcceptSignedTx(ctx context.Context, session *step.Session, keysByOrdinal ma
 }
 
 // requireMatchingRun returns an error unless this run has the operation, the arguments and the consensus key for which
-// the transaction was prepared. A different run might never reach the transaction, and would then succeed without
+// the transaction was prepared. A different run might never need the transaction, and would then succeed without
 // sending it.
 func requireMatchingRun(session *step.Session, prepared *v1alpha1.PreparedTx, validatorKeys keys.Validator) error {
 	op, name := operation.Get(prepared.Operation), session.Common.SignedTx.Validator
@@ -158,8 +161,9 @@ func requireMatchingRun(session *step.Session, prepared *v1alpha1.PreparedTx, va
 	return nil
 }
 
-// LimitToOneIfOffline returns only the next validator if the network signs offline, because a run receives one signed
-// transaction. A validator whose transaction is already prepared comes first.
+// LimitToOneIfOffline returns only one of the validators if the network signs offline, because a run receives one
+// signed transaction. It prefers the validator whose signed transaction the latest run has accepted, then a validator
+// with a prepared transaction, and otherwise takes the first.
 func LimitToOneIfOffline(vnet *v1alpha1.ValidatorNetwork, validators []census.Validator) []census.Validator {
 	if !vnet.Spec.Keys.Offline || len(validators) == 0 {
 		return validators

@@ -50,53 +50,55 @@ type BatchChoice struct {
 func NextBatch(
 	ctx context.Context, session *step.Session, previousBatchLimit, refusalLimit step.WaitLimit, choose func(*census.Census) (BatchChoice, error),
 ) (batch []census.Validator, err error) {
-	// The step that planned the run has skipped this wait if the chain was halted.
+	// Wait for the transactions of earlier runs. The plan step normally does that, but not if the chain was halted.
 	if err := AwaitInFlight(ctx, session); err != nil {
 		return nil, err
 	}
 	start := time.Now()
 	startHeight := session.RecentHeight(start)
 	var lag commitLag
-	err = session.WaitOnBlocks(ctx, "the next batch", previousBatchLimit, pollInterval, func(ctx context.Context, progress *step.BlockMonitor) (step.PollResult, error) {
-		snapshot, err := session.TakeCensus(ctx, census.Options{DesiredValidators: session.DesiredValidators, UseNextBlockSet: progress.IsIdle()})
-		if err != nil {
-			return step.PollResult{}, err
-		}
-		choice, err := chooseWithConfirmedPower(snapshot, choose)
-		if err != nil || len(choice.Remaining) == 0 {
-			batch = nil
-			return step.Done(), err
-		}
-		if startHeight == 0 {
-			startHeight = snapshot.Height
-		}
-		waited := time.Since(start)
-		chainAdvances := snapshot.Height > startHeight || progress.BlockCount() > 0 || progress.IsIdle() && allNodesResponded(snapshot)
-		switch {
-		case choice.WaitReason != "":
-			return step.Waiting(choice.WaitReason), nil
-		case !chainAdvances && progress.ExpectsNoMoreBlocks() && waited >= refusalLimit.MinDuration:
-			return step.PollResult{}, fault.New(fault.Refused, "the chain is halted: it has been at height %d for %s; %s",
-				snapshot.Height, waited.Round(time.Second), snapshot.Power).
-				WithAdvice("%s", haltedAdvice)
-		case !chainAdvances:
-			return step.Waitingf("a block after height %d%s", snapshot.Height, snapshot.WaitEstimateSuffix(1)), nil
-		case choice.Refusal == nil && !progress.IsIdle() && lag.mustWait(snapshot):
-			return step.Waiting("the commits to show whether " + snapshot.DisplayName(lag.ordinal) + " signs"), nil
-		case choice.Refusal == nil:
-			batch = choice.Remaining[:choice.BatchSize]
-			return step.Done(), nil
-		case refusalLimit.IsReached(waited, progress):
-			return step.PollResult{}, choice.Refusal
-		}
-		return step.Waiting(step.QuoteError(ctx, choice.Refusal)), nil
-	})
+	err = session.WaitOnBlocks(ctx, "the next batch", previousBatchLimit, pollInterval,
+		func(ctx context.Context, blockMonitor *step.BlockMonitor) (step.PollResult, error) {
+			snapshot, err := session.TakeCensus(ctx, census.Options{DesiredValidators: session.DesiredValidators, UseNextBlockSet: blockMonitor.IsIdle()})
+			if err != nil {
+				return step.PollResult{}, err
+			}
+			choice, err := chooseWithConfirmedPower(snapshot, choose)
+			if err != nil || len(choice.Remaining) == 0 {
+				batch = nil
+				return step.Done(), err
+			}
+			if startHeight == 0 {
+				startHeight = snapshot.Height
+			}
+			waited := time.Since(start)
+			chainAdvances := snapshot.Height > startHeight || blockMonitor.BlockCount() > 0 || blockMonitor.IsIdle() && allNodesResponded(snapshot)
+			switch {
+			case choice.WaitReason != "":
+				return step.Waiting(choice.WaitReason), nil
+			case !chainAdvances && blockMonitor.ExpectsNoMoreBlocks() && waited >= refusalLimit.MinDuration:
+				return step.PollResult{}, fault.New(fault.Refused, "the chain is halted: it has been at height %d for %s; %s",
+					snapshot.Height, waited.Round(time.Second), snapshot.Power).
+					WithAdvice("%s", haltedAdvice)
+			case !chainAdvances:
+				return step.Waitingf("a block after height %d%s", snapshot.Height, snapshot.WaitEstimateSuffix(1)), nil
+			case choice.Refusal == nil && !blockMonitor.IsIdle() && lag.mustWait(snapshot):
+				return step.Waiting("the commits to show whether " + snapshot.DisplayName(lag.ordinal) + " signs"), nil
+			case choice.Refusal == nil:
+				batch = choice.Remaining[:choice.BatchSize]
+				return step.Done(), nil
+			case refusalLimit.IsReached(waited, blockMonitor):
+				return step.PollResult{}, choice.Refusal
+			}
+			return step.Waiting(step.QuoteError(ctx, choice.Refusal)), nil
+		})
 	return batch, err
 }
 
-// chooseWithConfirmedPower calls choose, and then calls it again with only the validators that have signed most
-// recently counted as signing. That limits the batch to what their power allows. If their power is too low, the result
-// is a wait and not a failure: within a few blocks, the late validators either sign or count as not signing.
+// chooseWithConfirmedPower calls choose, and guards against validators whose votes are often late. Such a validator
+// counts as signing for a few blocks after it has stopped. If any of them is missing from the last commits, choose is
+// called again without their power, which can make the batch smaller. If that second call refuses the batch, the result
+// is a wait and not a failure: within a few blocks, those validators either sign or count as not signing.
 func chooseWithConfirmedPower(snapshot *census.Census, choose func(*census.Census) (BatchChoice, error)) (BatchChoice, error) {
 	choice, err := choose(snapshot)
 	confirmed := snapshot.WithConfirmedPower()
@@ -110,7 +112,7 @@ func chooseWithConfirmedPower(snapshot *census.Census, choose func(*census.Censu
 	return choice, err
 }
 
-// allNodesResponded reports whether the nodes of all of this network's validators in the set responded. On a chain
+// allNodesResponded reports whether each of this network's validators in the set has a node that responded. On a chain
 // that produces no empty blocks, that is the only evidence that a block can be produced.
 func allNodesResponded(snapshot *census.Census) bool {
 	return !slices.ContainsFunc(snapshot.Validators, func(validator census.Validator) bool {
@@ -119,17 +121,18 @@ func allNodesResponded(snapshot *census.Census) bool {
 }
 
 // DescribePendingChanges describes the validators whose entry into the set, or exit from it, has not taken effect yet.
-func DescribePendingChanges(snapshot *census.Census) (names []string) {
+func DescribePendingChanges(snapshot *census.Census) (descriptions []string) {
 	for _, validator := range plan.SettlingValidators(snapshot) {
-		names = append(names, fmt.Sprintf("%s (%s) to enter or leave the consensus set", snapshot.DisplayName(validator.Ordinal), validator.StakingRecord.Status))
+		descriptions = append(descriptions, fmt.Sprintf("%s (%s) to enter or leave the consensus set", snapshot.DisplayName(validator.Ordinal),
+			validator.StakingRecord.Status))
 	}
-	return names
+	return descriptions
 }
 
 // BatchAction defines the transaction that SendBatch sends for each validator of a batch, and how it is reported.
 type BatchAction struct {
 	// Send sends one validator's transaction, if it needs one.
-	Send func(ctx context.Context, x *Sender, v census.Validator, validatorKeys keys.Validator) (chain.Receipt, error)
+	Send func(ctx context.Context, sender *Sender, validator census.Validator, validatorKeys keys.Validator) (chain.Receipt, error)
 	// EventReason and EventVerb are the reason and the verb of the Kubernetes event, such as "Staked" and "staked".
 	EventReason, EventVerb string
 	// RecordReceipt records a receipt in the validator's entry in status.roster.
@@ -184,6 +187,8 @@ func SendBatch(ctx context.Context, session *step.Session, batch []census.Valida
 	return sent, failed, err
 }
 
+// sendOne completes a validator's keys for signing, checks that they have not changed during the run, and sends the
+// validator's transaction.
 func sendOne(ctx context.Context, sender *Sender, action BatchAction, validator census.Validator, validatorKeys keys.Validator) (chain.Receipt, error) {
 	session := sender.session
 	if len(validatorKeys.Consensus) == 0 {
@@ -208,7 +213,8 @@ func sendOne(ctx context.Context, sender *Sender, action BatchAction, validator 
 	return action.Send(ctx, sender, validator, validatorKeys)
 }
 
-// withRecordedOperator adds the operator address from the staking record to keys that have no operator.
+// withRecordedOperator adds the operator address from the chain's staking record, if the keys have neither an operator
+// key nor an operator address.
 func withRecordedOperator(validatorKeys keys.Validator, validator census.Validator) keys.Validator {
 	if validatorKeys.OperatorAddress == "" && len(validatorKeys.Operator) == 0 {
 		validatorKeys.OperatorAddress = validator.StakingRecord.Operator

@@ -14,7 +14,7 @@ import (
 const ObserverEndpoint chain.Endpoint = "witness"
 
 // fakeChain is a chain adapter that answers queries from the fields of a Fake. The endpoint of each validator's node is
-// its ordinal. The embedded interfaces are nil, so sending a transaction panics.
+// the validator's ordinal, such as "2". The embedded interfaces are nil, so sending a transaction panics.
 type fakeChain struct {
 	chain.Adapter
 	chain.KeyRotator

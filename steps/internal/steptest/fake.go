@@ -38,7 +38,7 @@ import (
 )
 
 const (
-	// HeightAtStartup is the chain's height when a test begins. Each second adds a block.
+	// StartHeight is the chain's height when a test begins. Each second adds a block.
 	StartHeight = 1000
 	// LongPastHeight is a value of Fake.LastBlock for a chain that has stopped long before the test.
 	LongPastHeight = StartHeight - 500
@@ -46,7 +46,7 @@ const (
 	VotingPower = 100
 	// Revision is the StatefulSet revision of the initial pods.
 	Revision = "first"
-	// RunUID identifies the session's run.
+	// RunUID identifies the session's run, one execution of an operation.
 	RunUID = "this-run"
 	// SpareKey is the number of a key that no validator has. Test keys are derived from their numbers.
 	SpareKey = 99
@@ -76,7 +76,7 @@ type Validator struct {
 	StuckAtHeight int64
 }
 
-// NeverSigns is a value of Validator.IsSigning for a validator that signs no block.
+// NeverSigns is a value of Validator.Signs for a validator that signs no block.
 func NeverSigns(int64) bool { return false }
 
 // Fake is a fake network. Set its fields before calling Session, and afterwards only within Change or AfterRecreate.
@@ -86,7 +86,7 @@ type Fake struct {
 	Kube       *fake.Clientset
 
 	// LastBlock is the height at which the chain stops producing blocks, or 0 if it never stops. The chain is then
-	// halted, or only waits for a transaction if IsRetiredOrSkipped is true.
+	// halted, or only waits for a transaction if IsIdle is true.
 	LastBlock int64
 	IsIdle    bool
 	// BlocksUntilJail is the number of blocks that each validator may miss before it is jailed.
@@ -104,7 +104,8 @@ type Fake struct {
 	AfterRecreate func(*Validator)
 	// DeletedPods records each deleted pod as its ordinal and the revision of its next pod, as in "2 first".
 	DeletedPods []string
-	// PinnedOrdinals lists the validators whose StatefulSet was switched to the OnDelete strategy.
+	// PinnedOrdinals lists the validators whose StatefulSet a step has "pinned": switched to the OnDelete strategy, so
+	// that a lost pod gets the current template.
 	PinnedOrdinals roster.Ordinals
 
 	mu        sync.Mutex
@@ -122,7 +123,8 @@ func New(validatorCount int) *Fake {
 	f := &Fake{Network: vnet, Kube: fake.NewSimpleClientset(), BlocksUntilJail: 1000, startTime: time.Now()}
 	for ordinal := range validatorCount {
 		running := workload.NodeState{
-			ExpectsPod: true, IsRolloutPaused: true, PodRevision: Revision, TemplateRevision: Revision, NextPodRevision: Revision, CurrentRevision: Revision, TemplateImage: defaultImage,
+			ExpectsPod: true, IsRolloutPaused: true, PodRevision: Revision, TemplateRevision: Revision, NextPodRevision: Revision, CurrentRevision: Revision,
+			TemplateImage: defaultImage,
 		}
 		running.Pod = f.newPod(ordinal, f.startTime.Add(-time.Hour))
 		f.Validators = append(f.Validators, &Validator{NodeState: running, Status: chain.Bonded, SecretKeyNumber: ordinal, NodeKeyNumber: ordinal})
@@ -202,7 +204,7 @@ var addresses = sync.OnceValue(func() (byNumber []string) {
 	return byNumber
 })
 
-// Address returns the consensus address of the key with a number.
+// Address returns the consensus address of the test key with the given number.
 func Address(number int) string { return addresses()[number] }
 
 // Secret returns the Secret with the validator's key.

@@ -21,7 +21,8 @@ func (f *Fake) AddRevision(t *testing.T, name string, spec corev1.PodSpec) {
 	require.NoError(t, f.Kube.Tracker().Add(&appsv1.ControllerRevision{ObjectMeta: meta, Data: runtime.RawExtension{Raw: raw}}))
 }
 
-// SetPodSpec gives the initial revision and all pods a spec, and places the pods on the Kubernetes node "worker".
+// SetPodSpec sets the pod spec of the initial revision and of all pods, and places the pods on the Kubernetes node
+// "worker".
 func (f *Fake) SetPodSpec(t *testing.T, spec corev1.PodSpec) {
 	t.Helper()
 	f.AddRevision(t, Revision, spec)
