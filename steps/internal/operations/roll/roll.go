@@ -74,6 +74,7 @@ type roller struct {
 	chainHalted  bool            // the last poll found the chain halted, or suspected a halt
 
 	haltHeightConfirmed map[types.UID]bool // the pods whose node has confirmed its halt height
+	newlyOutdated       roster.Ordinals    // the nodes outside the plan that lacked the template at the last poll
 }
 
 func (r *roller) run(ctx context.Context) (step.Result, error) {
@@ -133,11 +134,16 @@ func (r *roller) run(ctx context.Context) (step.Result, error) {
 // preventing them, because the other pods may need the new template urgently. A run of the periodic reconciliation
 // skips the check, because the reconciliation reports outdated pods itself.
 func requireNoOutdatedPod(session *step.Session, snapshot *census.Census) error {
-	wholeNetwork := session.Common.Operation == operation.Roll && len(session.Common.Names) == 0
-	if !wholeNetwork || session.Common.Resume || session.IsStartedByReconcile() {
+	if !isUserRollOfAllNodes(session) {
 		return nil
 	}
 	return plan.CheckNoPreUpgradePod(session.Network, snapshot.NodeStates)
+}
+
+// isUserRollOfAllNodes reports whether a user has started this run as a roll without names. Its success means that
+// every pod has the template.
+func isUserRollOfAllNodes(session *step.Session) bool {
+	return session.Common.Operation == operation.Roll && len(session.Common.Names) == 0 && !session.Common.Resume && !session.IsStartedByReconcile()
 }
 
 func (r *roller) result() step.Result {
@@ -207,7 +213,7 @@ func (w *batchWait) poll(ctx context.Context, monitor *step.BlockMonitor) (_ ste
 	if w.startHeight == 0 {
 		w.startHeight = snapshot.Height
 	}
-	remaining := w.RemainingNodes(snapshot).Union(w.stoppedSigning(snapshot))
+	remaining := w.nodesToRestart(snapshot)
 	w.chainHalted = snapshot.IsHalted() || monitor.IsHaltSuspected()
 	// A restart needs evidence that the chain runs, because the recent signatures are stale otherwise. An idle chain
 	// produces blocks only for transactions, so it cannot give that evidence.
@@ -238,6 +244,17 @@ func (w *batchWait) poll(ctx context.Context, monitor *step.BlockMonitor) (_ ste
 		return step.PollResult{}, err
 	}
 	return w.setBatch(ctx, monitor, snapshot, chosen, refusal)
+}
+
+// nodesToRestart returns the nodes that the roll has yet to restart. Pods that have become outdated since the plan come
+// last, so that they cannot keep the template from the planned nodes.
+func (r *roller) nodesToRestart(snapshot *census.Census) roster.Ordinals {
+	r.newlyOutdated = nil
+	if remaining := r.RemainingNodes(snapshot).Union(r.stoppedSigning(snapshot)); len(remaining) > 0 {
+		return remaining
+	}
+	r.newlyOutdated = r.findNewlyOutdated(snapshot)
+	return r.newlyOutdated
 }
 
 // checkMayContinue ends the roll if a validator was jailed, a restarted pod has failed, or a halt height is at risk.
@@ -361,8 +378,8 @@ func (r *roller) planTransitions(
 				WithAdvice("set this in its manifest: updateStrategy: {type: RollingUpdate, rollingUpdate: {partition: 1000}}; if a GitOps tool self-heals, %s; then run: %s",
 					hazard.SelfHealAdvice, remedy.Roll())
 		}
-		record, err := gate.PlanRestart(ctx, r.session, snapshot, validator,
-			gate.RestartOptions{UseCurrentTemplate: r.DeploysTemplate && r.Ordinals.Has(validator.Ordinal), NoRollback: r.NoRollback})
+		getsTemplate := r.DeploysTemplate && r.Ordinals.Union(r.newlyOutdated).Has(validator.Ordinal)
+		record, err := gate.PlanRestart(ctx, r.session, snapshot, validator, gate.RestartOptions{UseCurrentTemplate: getsTemplate, NoRollback: r.NoRollback})
 		if err == nil && r.hasTimeForTrials(snapshot) {
 			err = r.pacer.setTrial(ctx, snapshot, validator, record)
 		}

@@ -11,7 +11,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
 // hasTemplateChanged reports whether the validators' pod templates have changed since the rolling restart was planned.
@@ -20,6 +23,22 @@ func (r *roller) hasTemplateChanged(snapshot *census.Census) bool {
 		r.TemplatesHash = snapshot.NodeStates.TemplatesHash(r.Ordinals)
 	}
 	return snapshot.NodeStates.TemplatesHash(r.Ordinals) != r.TemplatesHash
+}
+
+// findNewlyOutdated returns the validators that lack a requested pod template after all planned restarts. While a rollout
+// is paused, Kubernetes gives the previous revision to each pod that it creates: after a manual scale-up, or after the
+// eviction of a pod that already had the template.
+func (r *roller) findNewlyOutdated(snapshot *census.Census) (outdated roster.Ordinals) {
+	if !r.DeploysTemplate || !isUserRollOfAllNodes(r.session) || r.hasTemplateChanged(snapshot) {
+		return nil
+	}
+	for _, ordinal := range plan.NodesToUpdate(r.session.Network, snapshot, r.session.DesiredValidators) {
+		node := snapshot.NodeStates.ByOrdinal[ordinal]
+		if node.ExpectsPod && node.IsOutdated && network.RolloutOf(r.session.Network, node.TemplateRevision) != nil {
+			outdated = append(outdated, ordinal)
+		}
+	}
+	return outdated
 }
 
 // describeTemplateChange returns the error for a pod template that has changed since the plan. The error names the
