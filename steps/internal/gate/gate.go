@@ -62,6 +62,8 @@ type Gate struct {
 	recordedTransitions map[int]*v1alpha1.Transition
 	// imagesCheckedAt holds the time at which the images of each pod's successor were last found to be pullable.
 	imagesCheckedAt map[replacementKey]time.Time
+	// jailRefusals holds, for each pod, the refusal of the last jail check at which its validator was signing; nil if it passed.
+	jailRefusals map[types.UID]error
 }
 
 // New returns a gate for the restarts that the session's run begins.

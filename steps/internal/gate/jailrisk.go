@@ -5,6 +5,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
@@ -34,7 +35,33 @@ func (g *Gate) CheckJailRisk(ctx context.Context, observed *census.Census, valid
 	if validator.IsFollower() { // a non-validator node, such as a sentry
 		return g.checkFollowerJailRisk(ctx, observed, validator, restart)
 	}
-	return g.checkValidatorJailRisk(ctx, observed, validator, restart)
+	if refusal := g.standingJailRefusal(observed, validator); refusal != nil {
+		return refusal
+	}
+	err := g.checkValidatorJailRisk(ctx, observed, validator, restart)
+	g.rememberJailRefusal(observed, validator, err)
+	return err
+}
+
+// standingJailRefusal returns this run's earlier refusal to restart a validator that has stopped signing since; nil if
+// there is none, or if the pod shows a fault. The outage may be brief, and it has only made the restart more dangerous.
+func (g *Gate) standingJailRefusal(observed *census.Census, validator census.Validator) error {
+	if validator.Pod == nil || validator.SetEntry == nil || workload.StartupProblem(validator.Pod) != "" || observed.SignedRecently(validator.Identity.Address) {
+		return nil
+	}
+	return g.jailRefusals[validator.Pod.UID]
+}
+
+// rememberJailRefusal stores the result of a signing validator's jail check for standingJailRefusal.
+func (g *Gate) rememberJailRefusal(observed *census.Census, validator census.Validator, result error) {
+	isConclusive := result == nil || fault.HasCode(result, fault.Refused)
+	if !isConclusive || validator.Pod == nil || !observed.SignedRecently(validator.Identity.Address) {
+		return
+	}
+	if g.jailRefusals == nil {
+		g.jailRefusals = map[types.UID]error{}
+	}
+	g.jailRefusals[validator.Pod.UID] = result
 }
 
 func (g *Gate) checkValidatorJailRisk(ctx context.Context, observed *census.Census, validator census.Validator, restart *v1alpha1.Transition) error {
@@ -60,8 +87,7 @@ func (g *Gate) checkValidatorJailRisk(ctx context.Context, observed *census.Cens
 	if transition.CanRollBack(restart) {
 		neededTime, neededFor = 2*outage, "a restart and its rollback take"
 	}
-	justRestarted := IsFreshlyRestarted(observed, validator.Pod, g.RestartTime())
-	wouldSign := isSigning || justRestarted
+	wouldSign := isSigning || IsFreshlyRestarted(observed, validator.Pod, g.RestartTime()) || starting && awaitsFirstContainerRestart(validator.Pod)
 	if wouldSign && timeUntilJailed < neededTime && !control.Disabled("restart-jail-risk") {
 		return fault.New(fault.Refused, "a restart could get %s jailed: it may miss only %s, and %s up to %s",
 			observed.DisplayName(validator.Ordinal), census.FormatBlocks(int(blocks), observed.DurationOfBlocks(1)),
@@ -114,6 +140,12 @@ func (g *Gate) dependentsJailBudget(
 func IsFreshlyRestarted(observed *census.Census, pod *corev1.Pod, restartTime time.Duration) bool {
 	return IsStarting(pod, restartTime) &&
 		min(observed.TakenAt.Sub(pod.CreationTimestamp.Time), observed.TakenAt.Sub(workload.StartedAt(pod))) < restartTime
+}
+
+// awaitsFirstContainerRestart reports whether a pod's container has exited for the first time, and does not run again
+// yet. The kubelet restarts it without a back-off.
+func awaitsFirstContainerRestart(pod *corev1.Pod) bool {
+	return workload.StartedAt(pod).IsZero() && ExitCount(pod) == 1
 }
 
 // jailRiskAdvice returns the advice for a restart that is refused because of the risk of jailing. outage is the

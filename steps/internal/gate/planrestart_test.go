@@ -84,6 +84,44 @@ func TestNoValidatorIsRestartedIntoJail(t *testing.T) {
 	}
 }
 
+func TestAnOutageDoesNotLiftTheRefusalOfARestart(t *testing.T) {
+	t.Parallel()
+	container := func(restarts int32, state corev1.ContainerState) corev1.PodStatus {
+		return corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{Name: "node", RestartCount: restarts, State: state}}}
+	}
+	exited := corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: 1}}
+	backOff := corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "CrashLoopBackOff"}}
+	for name, c := range map[string]struct {
+		refusedBefore bool
+		status        corev1.PodStatus
+		refused       bool
+	}{
+		"silent since the refusal":     {refusedBefore: true, refused: true},
+		"crashing since the refusal":   {refusedBefore: true, status: container(1, backOff)},
+		"silent before the run":        {},
+		"a container after one exit":   {status: container(0, exited), refused: true},
+		"a container after many exits": {status: container(3, exited)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := &step.Session{Log: slog.New(slog.DiscardHandler)}
+			s.Adapter, s.Network = jailer{blocks: 9}, &v1alpha1.ValidatorNetwork{}
+			g := &Gate{session: s}
+			check := func(vote chain.Vote, status corev1.PodStatus) error {
+				observed := &census.Census{Height: 10, BlockInterval: time.Second, TakenAt: time.Now(), NodeStates: &workload.NodeStates{},
+					Commits: []chain.Commit{{Height: 9, Votes: map[string]chain.Vote{"A": vote}}}}
+				pod := &corev1.Pod{Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "node"}}}, Status: status}
+				validator := census.Validator{Identity: chain.Identity{Address: "A"}, SetEntry: &chain.SetMember{Address: "A", Power: 1}, Pod: pod}
+				return g.CheckJailRisk(t.Context(), observed, validator, NewTransition(v1alpha1.TransitionRestart, observed.Height, workload.NodeState{}))
+			}
+			if c.refusedBefore {
+				require.Error(t, check(chain.VoteForBlock, corev1.PodStatus{}))
+			}
+			require.Equal(t, c.refused, fault.HasCode(check(chain.VoteAbsent, c.status), fault.Refused))
+		})
+	}
+}
+
 func TestTheExpectedOutageFitsTheCluster(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
