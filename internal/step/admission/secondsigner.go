@@ -2,6 +2,7 @@ package admission
 
 import (
 	"context"
+	"errors"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/control"
@@ -46,8 +47,15 @@ func CheckNoSecondSigner(ctx context.Context, s *step.Session, ordinal int) erro
 				remedy.Handover(s.Layout.Name(ordinal)).WithParameter(operation.ParamSide, "in").WithParameter(operation.ParamFloor,
 					"HEIGHT"), remedy.UseTemporaryKey.WithText("restore the temporary key in the Secret"), remedy.RunAgain)
 	case !isMovingIn && isRecordedKey:
-		return fault.New(fault.Refused, "the Secret of %s holds the private key of another signer, so its next pod could double-sign", displayName).
-			WithAdvice("%s, then %s", remedy.RemovePrivateKey.WithText("replace the private key in the Secret with its public key"), remedy.RunCommandAgain)
+		return returnedKeyError(displayName)
 	}
 	return nil
+}
+
+// ErrReturnedKey is wrapped in the refusal for a Secret that holds the private key of a remote signer.
+var ErrReturnedKey = errors.New("holds the private key of another signer")
+
+func returnedKeyError(displayName string) error {
+	return fault.New(fault.Refused, "the Secret of %s %w, so its next pod could double-sign", displayName, ErrReturnedKey).
+		WithAdvice("%s, then %s", remedy.RemovePrivateKey.WithText("replace the private key in the Secret with its public key"), remedy.RunCommandAgain)
 }

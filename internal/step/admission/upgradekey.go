@@ -46,6 +46,9 @@ func CheckStakedKeyForUpgrade(ctx context.Context, s *step.Session, ordinal int)
 	if err != nil || identity.Address == entry.Address && keysByOrdinal[ordinal].HasRemoteSigner == entry.RemoteSigner {
 		return err
 	}
+	if identity.Address == entry.Address && entry.RemoteSigner {
+		return returnedKeyError(s.Layout.DisplayName(ordinal))
+	}
 	return fault.New(fault.Refused, "the Secret of %s differs from the key that it signs with, so it would not sign after the upgrade's restart",
 		s.Layout.DisplayName(ordinal)).
 		WithAdvice("%s, or first run %s or %s", remedy.RestoreKey.WithText("restore the staked key in the Secret"),

@@ -3,6 +3,7 @@ package upgrade
 import (
 	"cmp"
 	"context"
+	"errors"
 	"time"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
@@ -110,15 +111,23 @@ func checkScheduling(ctx context.Context, session *step.Session, states *workloa
 			remedy.Kubectl("uncordon %s", states.ByOrdinal[ordinal].Pod.Spec.NodeName).InCluster(states.ByOrdinal[ordinal].Cluster))
 }
 
-// missingKeyAdvice returns the advice for the first of the given validators whose Secret lacks its consensus key. It is
-// empty if there is no such validator.
+// missingKeyAdvice returns the advice for the first of the given validators whose Secret lacks its consensus key, or
+// holds the private key of its remote signer. It is empty if there is no such validator.
 func (run *upgradeRun) missingKeyAdvice(ctx context.Context, ordinals roster.Ordinals) remedy.Advice {
 	for _, o := range ordinals.Without(run.unreachableClusterNodes) {
 		otherWork := network.TransitionOf(run.session.Network, o) != nil && !run.hasUpgradeTransition(o)
-		if !otherWork && fault.HasCode(admission.CheckStakedKeyForUpgrade(ctx, run.session, o), fault.Refused) {
-			return remedy.New("%s of %s, then run: %s", remedy.RestoreKey.WithText("restore the staked key in the Secret"),
-				run.session.Layout.Name(o), remedy.Upgrade())
+		if otherWork {
+			continue
 		}
+		err := admission.CheckStakedKeyForUpgrade(ctx, run.session, o)
+		if !fault.HasCode(err, fault.Refused) {
+			continue
+		}
+		fix := remedy.RestoreKey.WithText("restore the staked key in the Secret")
+		if errors.Is(err, admission.ErrReturnedKey) {
+			fix = remedy.RemovePrivateKey.WithText("replace the private key with its public key in the Secret")
+		}
+		return remedy.New("%s of %s, then run: %s", fix, run.session.Layout.Name(o), remedy.Upgrade())
 	}
 	return remedy.None
 }

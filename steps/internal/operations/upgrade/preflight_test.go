@@ -24,6 +24,12 @@ func TestTheRemedyForAnUpgradedValidatorWithoutItsKey(t *testing.T) {
 		require.Empty(t, d.missingKeyAdvice(t.Context(), roster.Ordinals{0}).String())
 		require.Contains(t, d.missingKeyAdvice(t.Context(), roster.Ordinals{0, 1}).String(), "restore the staked key in the Secret of validator-1")
 	})
+	steptest.Run(t, "the private key of a remote signer", func(t *testing.T, f *steptest.Fake) {
+		f.Network.Status.Roster[1].RemoteSigner = true
+		d := &upgradeRun{session: f.Session(t)}
+		require.Contains(t, d.missingKeyAdvice(t.Context(), roster.Ordinals{0, 1}).String(),
+			"replace the private key with its public key in the Secret of validator-1")
+	})
 }
 
 func TestAnUpgradeOnlyWarnsOfANodeThatWouldKeepItsPod(t *testing.T) {
