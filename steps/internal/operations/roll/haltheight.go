@@ -10,6 +10,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/remedy/edit"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -20,6 +21,27 @@ import (
 
 // This file has the extra checks for a rolling restart ("roll") that sets or removes halt-height for an upgrade without
 // a governance vote. If only some nodes have the setting at that height, the chain may halt or split.
+
+// checkHaltHeightNotWithdrawn returns an error if the roll would give further nodes a halt height that a user has since
+// removed from spec.upgrades, or replaced. Those nodes would stop at a height at which no upgrade takes place, and the
+// roll holds the lock that the correction needs. A roll of named nodes continues, because it may be an urgent repair.
+func (r *roller) checkHaltHeightNotWithdrawn(snapshot *census.Census) error {
+	if !r.DeploysTemplate || len(r.session.Common.Names) > 0 {
+		return nil
+	}
+	change := plan.PendingHaltHeight(r.session.Network, snapshot, r.session.DesiredValidators)
+	for _, ordinal := range r.RemainingNodes(snapshot) {
+		height := snapshot.NodeStates.ByOrdinal[ordinal].HaltHeight
+		isDeclared := slices.ContainsFunc(r.session.Network.Spec.Upgrades, func(entry v1alpha1.UpgradeSpec) bool { return entry.HaltHeight == height })
+		// The next roll corrects the template, unless it refuses the new height. It must then not end here again.
+		isCorrectable := change.TemplatesToEdit.Has(ordinal) && (change.IsRemoval() || height == r.initialHaltHeight)
+		if height > snapshot.Height && !isDeclared && isCorrectable {
+			return fault.New(fault.Refused, "halt height %d was removed from spec.upgrades, so no further node gets it", height).
+				WithAdvice("reconcile corrects the nodes that have it, or run: %s", remedy.Roll())
+		}
+	}
+	return nil
+}
 
 // checkHaltHeightReachableInTime returns an error if the restarts are too slow to give every node the halt height in
 // time. It does so only while more than half of the nodes lack the setting, when reverting is faster than continuing.

@@ -44,6 +44,7 @@ func Run(ctx context.Context, session *step.Session, runner *restart.Runner, rol
 	r := roller{
 		session: session, limits: limits, runner: runner, RollingRestart: rolling, pacer: newPacer(ctx, session, limits.AtOnce),
 		restartCount: map[int]int{}, redialCount: map[int]int{}, haltHeightConfirmed: map[types.UID]bool{},
+		initialHaltHeight: plan.NextHaltHeight(session.Network, session.Network.Status.Height),
 	}
 	return r.run(ctx)
 }
@@ -75,6 +76,7 @@ type roller struct {
 
 	haltHeightConfirmed map[types.UID]bool // the pods whose node has confirmed its halt height
 	newlyOutdated       roster.Ordinals    // the nodes outside the plan that lacked the template at the last poll
+	initialHaltHeight   int64              // the next halt height of spec.upgrades when the roll began, or 0
 }
 
 func (r *roller) run(ctx context.Context) (step.Result, error) {
@@ -262,6 +264,9 @@ func (r *roller) checkMayContinue(ctx context.Context, snapshot *census.Census) 
 	err := r.requireNoneJailed(snapshot)
 	if err == nil && r.hasTimeForTrials(snapshot) {
 		err = r.runner.RecheckTrials(ctx, snapshot)
+	}
+	if err == nil {
+		err = r.checkHaltHeightNotWithdrawn(snapshot)
 	}
 	if err == nil {
 		err = r.requireHaltHeightConfirmed(ctx, snapshot)
