@@ -15,6 +15,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -383,6 +384,11 @@ func (p *prover) checkWaitOnHaltedChain(ctx context.Context, blockMonitor *step.
 		if resumesDuringHalt || p.IsUpgradeWaiting(ctx, blockMonitor) {
 			return fault.New(fault.TimedOut, "%w: the chain is halted", ErrInconclusive).WithAdvice("find the cause with: %s", remedy.Doctor())
 		}
+	// A node may fail only because its peers have exited. For example, it needs a peer to confirm a rotated key. Unless
+	// its revision may be at fault, further waiting would only prolong the halt.
+	case !p.hasChangedRevision() && p.hasAnyExitedForUpgrade(ctx, rollout.FutureUpgrades(p.session.Network)):
+		return fault.New(fault.TimedOut, "%w: the chain is halted for an upgrade", ErrInconclusive).Because("%s", podErrors).
+			WithAdvice("%s", p.upgradeAdvice(workload.NodeState{}))
 	case p.failingSince.IsZero():
 		p.failingSince = time.Now()
 	// A pod has been failing for too long. Do not insist on an observed halt: if the restart began on a halted chain,
@@ -392,6 +398,11 @@ func (p *prover) checkWaitOnHaltedChain(ctx context.Context, blockMonitor *step.
 		return fault.New(fault.TimedOut, "%s", podErrors)
 	}
 	return nil
+}
+
+// hasChangedRevision reports whether an unproven node was restarted with another revision, which may be why it fails.
+func (p *prover) hasChangedRevision() bool {
+	return slices.ContainsFunc(p.unprovenNodes, func(o int) bool { return p.PendingTransition(o).FromRevision != p.PendingTransition(o).ToRevision })
 }
 
 // mayEndHalt reports whether the run is reconnecting a node, may restart a stuck one, or waits for a rollback to start.
