@@ -17,6 +17,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
 // This file ends an upgrade, with success or with advice for the user. For each replaced pod, the ValidatorNetwork's
@@ -60,7 +61,7 @@ func (run *upgradeRun) finish(ctx context.Context, last nextAction) (deployResul
 	if len(last.unmetRequirements) == 0 {
 		notSyncedErr := fault.New(fault.TimedOut, "the node of %s has not synced with the new binary above height %d",
 			run.runner.JoinNames(last.unverifiedNodes), run.record.Height).
-			WithAdvice("%s", plan.PendingUpgradeAdvice(run.session.Network, run.session.Layout, last.unverifiedNodes[0]))
+			WithAdvice("%s", run.optionalNodeAdvice(ctx, last))
 		// A stall is normally stored from the error that the run returns. The upgrade succeeds without these nodes, so
 		// their stall must be stored here. StoreStalls returns the error that it was given, unless the status write
 		// fails.
@@ -74,6 +75,25 @@ func (run *upgradeRun) finish(ctx context.Context, last nextAction) (deployResul
 	// Only some of these nodes can be marked as stalled, because a node below the height has no transition.
 	return result, step.NeedsUser(run.stallableNodes(last.unverifiedNodes),
 		fault.WithSubject(timeoutErr, fault.Subject{Validators: run.session.Layout.Names(last.unverifiedNodes)}))
+}
+
+// optionalNodeAdvice returns the advice for the first unverified node, if the upgrade requires none of them. A node that
+// awaits a key from another network needs the same repair as a required node if its pod fails although its Secret is right.
+func (run *upgradeRun) optionalNodeAdvice(ctx context.Context, last nextAction) remedy.Advice {
+	ordinal := last.unverifiedNodes[0]
+	if run.hasUpgradeTransition(ordinal) && gate.AwaitsIncomingKey(run.session, ordinal) {
+		problem := workload.StartupProblem(last.units.ByOrdinal[ordinal].Pod)
+		if problem != "" && checkMayStart(ctx, run.session, ordinal) == nil {
+			return remedy.New("%s; %s", problem, replacedPodAdvice(run.session.Layout.Name(ordinal)))
+		}
+	}
+	return plan.PendingUpgradeAdvice(run.session.Network, run.session.Layout, ordinal)
+}
+
+// replacedPodAdvice returns the advice for a node that does not work with the pod that an upgrade has given it.
+func replacedPodAdvice(name string) remedy.Advice {
+	return remedy.New("its pod was replaced, and reconcile proves it once it works; if its log shows damaged data, run %s; otherwise %s, and run: %s",
+		remedy.Resync(name), remedy.FixNode.WithText("fix the cause"), remedy.Upgrade())
 }
 
 // lateNodeAdvice returns the advice for the first required node that is still unverified although the upgrade is
@@ -103,9 +123,7 @@ func (run *upgradeRun) lateNodeAdvice(ctx context.Context, last nextAction) reme
 			remedy.New("its node fails below the height; %s, and reconcile upgrades it, or replace its data: %s",
 				remedy.FixNode.WithText("fix the cause"), remedy.Resync(run.session.Layout.Name(ordinal))))
 	case run.hasUpgradeTransition(ordinal):
-		advice = cmp.Or(run.missingKeyAdvice(ctx, last.unverifiedNodes),
-			remedy.New("its pod was replaced, and reconcile proves it once it works; if its log shows damaged data, run %s; otherwise %s, and run: %s",
-				remedy.Resync(run.session.Layout.Name(ordinal)), remedy.FixNode.WithText("fix the cause"), remedy.Upgrade()))
+		advice = cmp.Or(run.missingKeyAdvice(ctx, last.unverifiedNodes), replacedPodAdvice(run.session.Layout.Name(ordinal)))
 	default:
 		advice = cmp.Or(run.missingKeyAdvice(ctx, last.unverifiedNodes), advice)
 	}
