@@ -67,7 +67,7 @@ func RequireNoImminentUpgrade(ctx context.Context, session *step.Session, snapsh
 			return planned, err
 		}
 	}
-	return planned, imminentUpgradeError(session, snapshot, planned)
+	return planned, imminentUpgradeError(ctx, session, snapshot, planned)
 }
 
 // restartsOnlyToFixHaltHeight reports whether the run restarts only nodes that ignore their halt height. Such a run is
@@ -81,13 +81,16 @@ func restartsOnlyToFixHaltHeight(session *step.Session, snapshot *census.Census)
 
 // imminentUpgradeError returns the error for an operation that starts shortly before an upgrade. It returns nil if the
 // chain has halted below the height, and needs a repair to reach it.
-func imminentUpgradeError(session *step.Session, snapshot *census.Census, upgrade chain.Upgrade) error {
+func imminentUpgradeError(ctx context.Context, session *step.Session, snapshot *census.Census, upgrade chain.Upgrade) error {
 	refusal := fault.New(fault.Refused, "upgrade %q is due at height %d, and the chain is at height %d", upgrade.Name, upgrade.Height,
 		snapshot.Height)
-	switch {
-	case !snapshot.IsHalted() || snapshot.Height >= upgrade.Height:
+	if !snapshot.IsHalted() || snapshot.Height >= upgrade.Height {
 		return refusal.WithAdvice("%s after the upgrade; follow it with: %s", remedy.RunAgain, remedy.Upgrade())
-	case hasBrokenNodeToRepair(session, snapshot):
+	}
+	if !hasBrokenNodeToRepair(session, snapshot) { // a diverged node may look healthy until its app hash is compared
+		session.CompareAppHashes(ctx, snapshot)
+	}
+	if hasBrokenNodeToRepair(session, snapshot) {
 		return nil
 	}
 	return refusal.WithAdvice("the chain has halted before the upgrade; find the cause with: %s", remedy.Doctor())
