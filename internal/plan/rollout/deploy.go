@@ -6,6 +6,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/sets"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -35,6 +36,16 @@ func (f *Planner) BaseForImage(node int, image string) string {
 func (f *Planner) IsTemplateUnusable(node int) bool {
 	template := f.states.ByOrdinal[node].TemplateRevision
 	return network.IsRevisionFailed(f.vnet, template) || UpgradeThatOutdates(f.vnet, template, "") != nil
+}
+
+// RunsProvenTemplate reports whether a node already works with its pod template, as part of an unfinished roll with which
+// a validator has signed. It is false for a template that is older than an upgrade which the StatefulSet has passed.
+func (f *Planner) RunsProvenTemplate(node int) bool {
+	state := f.states.ByOrdinal[node]
+	change := network.RolloutOf(f.vnet, state.TemplateRevision)
+	isProven := change != nil && change.State == v1alpha1.RolloutProven && !network.IsRevisionFailed(f.vnet, state.TemplateRevision)
+	return isProven && state.PodRevision == state.TemplateRevision && f.revisionCanStart(node) &&
+		UpgradeThatOutdates(f.vnet, state.TemplateRevision, "") == UpgradeThatOutdates(f.vnet, f.BaseRevision(node), "")
 }
 
 // ImageDeployment describes the deployment of an image for an upgrade or a recovery.

@@ -87,6 +87,22 @@ func BaseRevisions(
 	return bases, unreadableErr
 }
 
+// baseRevisionsForUpgrade is BaseRevisions without the proven templates that a node already runs. Such a template is not
+// untested, and the previous revision may be unable to open that node's data. A recovery makes no such exception,
+// because the template may have caused its halt.
+func baseRevisionsForUpgrade(
+	ctx context.Context, session *step.Session, states *workload.NodeStates, ordinals roster.Ordinals, image string, phase Phase,
+) (map[string]string, error) {
+	bases, err := BaseRevisions(ctx, session, states, ordinals, image, phase)
+	planner := rollout.NewPlanner(session.Network, states)
+	for _, ordinal := range ordinals {
+		if planner.RunsProvenTemplate(ordinal) {
+			delete(bases, states.ByOrdinal[ordinal].TemplateRevision)
+		}
+	}
+	return bases, err
+}
+
 // bothRevisionsPanic reports whether revision cannot be rolled back, and fails in the same way as the revision
 // previous: a node with revision has exited with a panic, and a node with previous has logged the same panic. The newer
 // revision is then not the cause of the halt. For the second node the log is searched, because a node whose consensus

@@ -79,7 +79,7 @@ func checkRestarts(ctx context.Context, session *step.Session, states *workload.
 	if err := checkSentriesUpgradable(ctx, session, states, image); err != nil || !replacesPods {
 		return err
 	}
-	bases, err := BaseRevisions(ctx, session, states, nodes, image, phaseBeforeHalt)
+	bases, err := baseRevisionsForUpgrade(ctx, session, states, nodes, image, phaseBeforeHalt)
 	if err != nil && !fault.HasCode(err, fault.Config) { // if a revision is unreadable (fault.Config), the upgrade deploys the current template
 		return err
 	}

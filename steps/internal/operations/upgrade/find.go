@@ -273,7 +273,7 @@ func planWarnings(
 		nodes := observed.includedNodes(states.ExpectedNodes(), upgrading.RequestedImage)
 		warnings = append(warnings, observed.leftBehindWarnings(ctx, snapshot, upgrading)...)
 		warnings = append(warnings, refusedStartWarnings(ctx, session, nodes, upgrading)...)
-		bases, err := BaseRevisions(ctx, session, states, nodes, upgrading.RequestedImage, phase)
+		bases, err := baseRevisionsForUpgrade(ctx, session, states, nodes, upgrading.RequestedImage, phase)
 		if err != nil {
 			warnings = append(warnings, remedy.New("a pending change of the pod template may be deployed: %s", step.ErrorAdvice(err)))
 		}

@@ -34,15 +34,15 @@ func (run *upgradeRun) planTemplates(next nextAction, bases map[string]string) [
 	})
 }
 
-// writeTemplates records the upgrade in the status, and then changes the StatefulSets. It calls BaseRevisions before it
-// writes the record, because the record marks every undeployed template as outdated, and BaseRevisions would then
-// revert them all.
+// writeTemplates records the upgrade in the status, and then changes the StatefulSets. It chooses the base revisions
+// before it writes the record, because the record marks every undeployed template as outdated, and they would then all
+// be reverted.
 func (run *upgradeRun) writeTemplates(ctx context.Context, next nextAction) error {
 	phase := PhaseAtHalt
 	if run.started {
 		phase = phaseAfterStart
 	}
-	bases, err := BaseRevisions(ctx, run.session, next.units, run.targetNodes, run.record.Image, phase)
+	bases, err := baseRevisionsForUpgrade(ctx, run.session, next.units, run.targetNodes, run.record.Image, phase)
 	if fault.HasCode(err, fault.Config) { // continue regardless, because the chain stays halted until the nodes get the image
 		run.session.Log.Warn("the upgrade deploys a pending pod template, because the running revision is unreadable", "error", err)
 	} else if err != nil {
