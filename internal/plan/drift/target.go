@@ -13,6 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -155,7 +156,28 @@ func (f *finder) keepsQuorum() bool {
 			current.Live -= validator.SetEntry.Power // the recent commits still have its signatures
 		}
 	}
+	if countOnlyReady {
+		current.Live -= f.replaceablePowerAwaitingUpgrade()
+	}
 	return current.HasQuorum() && quorum.Power{Total: current.Total + entering.Total, Live: current.Live + entering.Live}.HasQuorum()
+}
+
+// replaceablePowerAwaitingUpgrade returns the power of the ready validators that cannot sign, because a started upgrade
+// has not replaced their pods. It returns 0 if the chain cannot resume without them. Restored pods would then be of no
+// use, and they would get the new binary below the upgrade's height.
+func (f *finder) replaceablePowerAwaitingUpgrade() (power int64) {
+	for _, validator := range f.observed.Validators {
+		state := f.observed.NodeStates.ByOrdinal[validator.Ordinal]
+		seemsLive := state.ExpectsPod && workload.IsReady(validator.Pod) && f.observed.CountsAsLive(validator.Identity.Address)
+		if seemsLive && validator.SetEntry != nil && rollout.UpgradeThatOutdatesPod(f.vnet, state) != nil {
+			power += validator.SetEntry.Power
+		}
+	}
+	others := quorum.Power{Total: f.observed.Power.Total, Live: f.observed.Power.Total - power}
+	if !others.HasQuorum() {
+		return 0
+	}
+	return power
 }
 
 // LastSuccessfulCount returns the validator count after the last successful operation; 0 if there is none. It ignores

@@ -230,7 +230,7 @@ func draftFrom(ctx context.Context, session *step.Session, observed *Observation
 	}
 	snapshot.NodeStates = observed.Units
 	upgradePlan, err := plan.MakeUpgrade(snapshot, scope, next.Upgrade, next.alreadyStarted, image)
-	if err == nil {
+	if err == nil && !observed.hasPodToDowngrade(ctx, next.Name, snapshot) {
 		err = requireAnyPodReplaceable(ctx, session, observed.Units, upgradePlan)
 	}
 	if err != nil {

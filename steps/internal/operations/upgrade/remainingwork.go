@@ -93,6 +93,15 @@ func (obs *Observation) mayDowngrade(record v1alpha1.UpgradeStatus, ordinal int,
 		(!states.SharesStatefulSet(ordinal) || chainStopped || control.Disabled("shared-downgrade"))
 }
 
+// hasPodToDowngrade reports whether a pod has got the binary of a started upgrade too early, and may get the previous
+// binary again.
+func (obs *Observation) hasPodToDowngrade(ctx context.Context, name string, snapshot *census.Census) bool {
+	record := network.UpgradeRecord(obs.session.Network, name)
+	return record != nil && slices.ContainsFunc(obs.Units.ExpectedNodes(), func(o int) bool {
+		return obs.hasBinaryTooEarly(ctx, o, chain.Upgrade{Name: name}) && obs.mayDowngrade(*record, o, getsNoBlocks(snapshot))
+	})
+}
+
 // RemainingWork describes the work that the newest started upgrade has left, or returns "" if there is none. actionable
 // is true if a run can do that work now. snapshot is nil if the chain could not be observed.
 func (obs *Observation) RemainingWork(ctx context.Context, snapshot *census.Census) (work string, actionable bool) {
