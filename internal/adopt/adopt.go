@@ -189,12 +189,12 @@ func runStages(ctx context.Context, stages ...func(context.Context) error) error
 	return nil
 }
 
-// order returns the proposed network's mapping between node names and ordinals, which are the nodes' numbers in the
+// layout returns the proposed network's mapping between node names and ordinals, which are the nodes' numbers in the
 // network.
-func (a *adoption) order() roster.Layout { return a.orderOf(a.network) }
+func (a *adoption) layout() roster.Layout { return a.layoutOf(a.network) }
 
-// orderOf returns the mapping between node names and ordinals for the network n.
-func (a *adoption) orderOf(n *v1alpha1.ValidatorNetwork) roster.Layout {
+// layoutOf returns the mapping between node names and ordinals for the network n.
+func (a *adoption) layoutOf(n *v1alpha1.ValidatorNetwork) roster.Layout {
 	if a.sharedSet != nil {
 		return workload.NodeStatesOf(roster.LayoutOf(n), a.sharedSet).Layout
 	}

@@ -69,10 +69,10 @@ func (router podRouter) RoundTrip(r *http.Request) (*http.Response, error) {
 	return kube.PodProxyTransport{Clients: clients}.RoundTrip(r)
 }
 
-// readExisting rereads an existing network that spans several clusters. So far, a.existing is the copy from a single cluster, which
+// rereadExistingFromAllClusters rereads an existing network that spans several clusters. So far, a.existing is the copy from a single cluster, which
 // could be out of date, so readExisting replaces it with the newest state among all clusters. It returns an error unless
 // Options.Clusters names exactly the network's member clusters.
-func (a *adoption) readExisting(ctx context.Context) (err error) {
+func (a *adoption) rereadExistingFromAllClusters(ctx context.Context) (err error) {
 	existing := a.existing
 	if existing == nil || existing.Spec.Clusters == nil && len(a.Clusters) == 0 {
 		return nil

@@ -83,7 +83,7 @@ func TestNodesOfSeveralClustersFormOneNetwork(t *testing.T) {
 	require.True(t, a.proposal().hasProposedNodesIn(ctx, "west"), "an extension reaches every member")
 
 	a.Clusters = nil
-	require.ErrorContains(t, a.readExisting(ctx), "add --clusters east,west")
+	require.ErrorContains(t, a.rereadExistingFromAllClusters(ctx), "add --clusters east,west")
 }
 
 func TestOneKeyOrOneNameInTwoClustersIsRefused(t *testing.T) {

@@ -96,12 +96,12 @@ func (a *adoption) reasonNotFollower(chainNode *node, named bool) (reason string
 // already found a conflict.
 func (a *adoption) isNameTaken(chainNode *node) bool {
 	if a.existing != nil {
-		order := a.orderOf(a.existing)
-		_, taken := order.Ordinal(chainNode.name)
+		layout := a.layoutOf(a.existing)
+		_, taken := layout.Ordinal(chainNode.name)
 		sameWorkloadElsewhere := func(o int) bool {
-			return order.Workload(o).Path() == chainNode.workload() && !chainNode.inCluster(order.Cluster(o))
+			return layout.Workload(o).Path() == chainNode.workload() && !chainNode.inCluster(layout.Cluster(o))
 		}
-		if taken || slices.ContainsFunc(order.NamedNodes(), sameWorkloadElsewhere) {
+		if taken || slices.ContainsFunc(layout.NamedNodes(), sameWorkloadElsewhere) {
 			return true
 		}
 	}
@@ -176,26 +176,26 @@ func followerOf(e v1alpha1.NodeSpec) v1alpha1.FollowerSpec {
 // witnessURL returns a follower's RPC URL with all placeholders expanded, because spec.chain.witnesses does not
 // support them.
 func (a *adoption) witnessURL(chainNode *node) string {
-	order := a.order()
-	ordinal, _ := order.Ordinal(chainNode.name)
-	return order.ExpandPlaceholders(order.NodeSpec(ordinal).RPC, ordinal)
+	layout := a.layout()
+	ordinal, _ := layout.Ordinal(chainNode.name)
+	return layout.ExpandPlaceholders(layout.NodeSpec(ordinal).RPC, ordinal)
 }
 
 // checkFollowers reports the followers that are gone, or that run another chain or another image.
 func (a *adoption) checkFollowers() {
-	order := a.workloads.Layout
+	layout := a.workloads.Layout
 	removeAdvice := remedy.New("restore it, or remove it from spec.workload.followers and spec.chain.witnesses: %s", edit.Network(a.network))
-	for _, o := range order.Followers() {
-		if chainNode := nodeAt(order, o, a.otherChains); chainNode != nil {
-			a.warn(fmt.Sprintf("%s now runs chain %+q", order.DisplayName(o), chainNode.status.ChainID), removeAdvice)
+	for _, o := range layout.Followers() {
+		if chainNode := nodeAt(layout, o, a.otherChains); chainNode != nil {
+			a.warn(fmt.Sprintf("%s now runs chain %+q", layout.DisplayName(o), chainNode.status.ChainID), removeAdvice)
 		} else if a.workloads.ByOrdinal[o].Pod == nil {
-			a.warn(order.DisplayName(o)+" has no pod", removeAdvice)
+			a.warn(layout.DisplayName(o)+" has no pod", removeAdvice)
 		}
 	}
 	wholeImage := func(image string) string { return image }
 	for _, chainNode := range a.nodesWithRole(Follower) {
-		ordinal, _ := order.Ordinal(chainNode.name)
-		if order.HasPodTemplate(ordinal) && !a.imageDiffers(chainNode, workload.Repository) && a.imageDiffers(chainNode, wholeImage) {
+		ordinal, _ := layout.Ordinal(chainNode.name)
+		if layout.HasPodTemplate(ordinal) && !a.imageDiffers(chainNode, workload.Repository) && a.imageDiffers(chainNode, wholeImage) {
 			a.warn(fmt.Sprintf("follower %s runs %s, unlike the validators, and an upgrade gives it their new image", chainNode.name, chainNode.image()),
 				remedy.Text("if it needs a build of its own, exclude it with --selector, or remove it from spec.workload.followers"))
 		}

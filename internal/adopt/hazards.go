@@ -45,7 +45,7 @@ func (a *adoption) findHazards(ctx context.Context) error {
 			continue
 		}
 		a.checkWorkload(chainNode)
-		if err := a.checkClaims(ctx, chainNode); err != nil {
+		if err := a.checkVolumeClaims(ctx, chainNode); err != nil {
 			return err
 		}
 	}
@@ -82,7 +82,7 @@ func (a *adoption) checkRecoveryHazards(ctx context.Context) {
 // checkRestarts runs the checks that precede every restart, and warns about each node that might not start again.
 func (a *adoption) checkRestarts(ctx context.Context) {
 	workloads := a.workloads
-	if workloads.MayHideCosmovisor(workloads.ExpectedValidators()) {
+	if workloads.MightHideCosmovisor(workloads.ExpectedValidators()) {
 		a.warn("a node sets DAEMON_NAME, but its command does not show Cosmovisor, so an upgrade without a new image raises an alert",
 			remedy.Text("if a script starts Cosmovisor, set spec.workload.cosmovisor to true after the adoption"))
 	}
@@ -115,8 +115,8 @@ func (a *adoption) checkWorkload(chainNode *node) {
 	}
 }
 
-// checkClaims warns about each PersistentVolumeClaim of the node that is at risk of being deleted.
-func (a *adoption) checkClaims(ctx context.Context, chainNode *node) error {
+// checkVolumeClaims warns about each PersistentVolumeClaim of the node that is at risk of being deleted.
+func (a *adoption) checkVolumeClaims(ctx context.Context, chainNode *node) error {
 	for _, volume := range chainNode.pod.Spec.Volumes {
 		if volume.PersistentVolumeClaim == nil {
 			continue

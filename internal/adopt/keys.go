@@ -130,9 +130,9 @@ func configMapsOf(pod corev1.PodSpec) (names []string) {
 // loadFutureKey reads the consensus key of a pod that does not exist yet. The name of the key's Secret comes from a template in the
 // network's spec, such as "{pod}-keys".
 func (a *adoption) loadFutureKey(ctx context.Context, chainNode *node) error {
-	order := a.order()
-	ordinal, _ := order.Ordinal(chainNode.name)
-	chainNode.keySource = keySource{secret: order.SecretName(ordinal), entry: order.ConsensusKeyEntry(ordinal)}
+	layout := a.layout()
+	ordinal, _ := layout.Ordinal(chainNode.name)
+	chainNode.keySource = keySource{secret: layout.SecretName(ordinal), entry: layout.ConsensusKeyEntry(ordinal)}
 	data, err := a.readSecret(ctx, chainNode.cluster, chainNode.keySource.secret)
 	if err != nil {
 		return err

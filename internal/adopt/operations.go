@@ -89,7 +89,7 @@ func (a *adoption) operationsOf(ctx context.Context, chainNode *node) *Operation
 	// Check whether the chain keeps its quorum while this node is stopped, assuming that all other validators sign. A validator with
 	// several nodes behind one remote signer keeps signing while one of those nodes restarts.
 	power := quorum.Power{Total: a.totalPower, Live: a.totalPower}
-	if len(chainNode.signerGroup) == 0 && !power.MayStop(chainNode.status.VotingPower) {
+	if len(chainNode.signerGroup) == 0 && !power.KeepsQuorumIfStopped(chainNode.status.VotingPower) {
 		for _, prediction := range []*capability.Prediction{&operations.Roll, &operations.Resync} {
 			if prediction.Reason == "" {
 				prediction.Reason = "the validator has a third of the voting power or more, so blocks pause while it restarts"

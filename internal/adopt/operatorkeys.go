@@ -92,10 +92,10 @@ func (a *adoption) assignOperatorKeys() error {
 // keysOf returns a chain node's keys as an operation will load them after the adoption. If the user has given a new operator key, it also adds
 // a Secret for that key to the proposal.
 func (a *adoption) keysOf(ctx context.Context, chainNode *node) (keys.Validator, error) {
-	order := a.order()
-	ordinal, _ := order.Ordinal(chainNode.name)
+	layout := a.layout()
+	ordinal, _ := layout.Ordinal(chainNode.name)
 	validatorKeys := keys.Validator{Ordinal: ordinal, Consensus: chainNode.key, Operator: chainNode.newOperatorKey, Source: "--operator-key " + chainNode.name}
-	entry := order.ExpandPlaceholders(a.network.Spec.Keys.OperatorEntry, ordinal)
+	entry := layout.ExpandPlaceholders(a.network.Spec.Keys.OperatorEntry, ordinal)
 	operatorSecretName := census.OperatorSecretName(a.network, ordinal)
 	for _, name := range []string{chainNode.keySource.secret, operatorSecretName} {
 		if name == "" || a.network.Spec.Keys.Offline || adapters.IsStakeless(a.network.Spec.Chain) {

@@ -68,7 +68,7 @@ type Proposal struct {
 }
 
 func (a *adoption) proposal() *Proposal {
-	order := a.order()
+	layout := a.layout()
 	p := &Proposal{
 		Hazards:          a.hazards,
 		OtherChains:      map[string][]string{},
@@ -77,7 +77,7 @@ func (a *adoption) proposal() *Proposal {
 		existing:         a.existing,
 		clusters:         a.clusters(),
 		storedByCluster:  map[string]*v1alpha1.ValidatorNetwork{"": a.existing},
-		grant:            rbac.NetworkGrant(a.network, order),
+		grant:            rbac.NetworkGrant(a.network, layout),
 		services:         a.newServices,
 		earlierServices:  a.earlierServices(),
 		secrets:          a.newSecrets,

@@ -42,7 +42,7 @@ func (a *adoption) findNetwork(ctx context.Context) error {
 	if err := a.chooseNetwork(networksOfChain); err != nil {
 		return err
 	}
-	if err := a.readExisting(ctx); err != nil {
+	if err := a.rereadExistingFromAllClusters(ctx); err != nil {
 		return err
 	}
 	if a.existing != nil {
@@ -67,12 +67,12 @@ func (a *adoption) findNetwork(ctx context.Context) error {
 // chain. A second network would not be allowed to change those workloads.
 func (a *adoption) checkNotRelaunched() error {
 	for _, n := range a.allNetworks().networks {
-		order := roster.LayoutOf(n)
+		layout := roster.LayoutOf(n)
 		inSet := func(chainNode *node) bool {
-			return !order.HasNamedValidators() && chainNode.statefulSet != nil && chainNode.statefulSet.Name == order.StatefulSetPattern()
+			return !layout.HasNamedValidators() && chainNode.statefulSet != nil && chainNode.statefulSet.Name == layout.StatefulSetPattern()
 		}
-		listed := func(o int) bool { return nodeAt(order, o, a.nodes) != nil }
-		if slices.ContainsFunc(a.nodes, inSet) || slices.ContainsFunc(roster.WithoutFollowers(order.NamedNodes()), listed) {
+		listed := func(o int) bool { return nodeAt(layout, o, a.nodes) != nil }
+		if slices.ContainsFunc(a.nodes, inSet) || slices.ContainsFunc(roster.WithoutFollowers(layout.NamedNodes()), listed) {
 			return fault.New(fault.Refused, "the nodes run chain %s, but their workloads belong to ValidatorNetwork %s of chain %s",
 				a.chainID(), n.Name, n.Spec.Chain.ChainID).
 				WithAdvice("to keep that network for the new chain, run %s; otherwise delete it first: %s",
@@ -149,27 +149,27 @@ func (a *adoption) chooseNetwork(networksOfChain []*v1alpha1.ValidatorNetwork) e
 // It matches the pods against the spec directly. Listing the network's workloads is not possible yet, because that fails for a StatefulSet
 // with a pod that the network does not list.
 func (a *adoption) markExistingNodes(ctx context.Context) error {
-	order, err := workload.New(a.clients, a.existing).Layout(ctx)
+	layout, err := workload.New(a.clients, a.existing).Layout(ctx)
 	if err != nil {
 		return err
 	}
-	ordinals := order.NamedNodes()
-	sets := a.inventoryOf(order.Cluster(0)).sets
-	if i := slices.IndexFunc(sets, func(s appsv1.StatefulSet) bool { return s.Name == order.StatefulSetPattern() }); i >= 0 {
+	ordinals := layout.NamedNodes()
+	sets := a.inventoryOf(layout.Cluster(0)).sets
+	if i := slices.IndexFunc(sets, func(s appsv1.StatefulSet) bool { return s.Name == layout.StatefulSetPattern() }); i >= 0 {
 		a.sharedSet = &sets[i]
-		ordinals = ordinals.Union(workload.NodeStatesOf(order, a.sharedSet).ExpectedValidators())
+		ordinals = ordinals.Union(workload.NodeStatesOf(layout, a.sharedSet).ExpectedValidators())
 	}
 	// The error means that the spec has too few names. It is ignored here, because the reconcile step reports it.
-	desired, _ := order.ValidatorsForCount(int(network.TargetCount(a.existing, network.CountInputs{})))
+	desired, _ := layout.ValidatorsForCount(int(network.TargetCount(a.existing, network.CountInputs{})))
 	for _, ordinal := range ordinals {
-		chainNode := nodeAt(order, ordinal, a.nodes)
+		chainNode := nodeAt(layout, ordinal, a.nodes)
 		if chainNode == nil || chainNode.listedAsValidator { // if the spec lists a pod twice, listWorkloads returns the error later
 			continue
 		}
-		chainNode.name = order.Name(ordinal)
+		chainNode.name = layout.Name(ordinal)
 		chainNode.listedAsFollower = roster.IsFollower(ordinal)
 		chainNode.listedAsValidator = !chainNode.listedAsFollower
-		counted := order.HasNamedValidators() || desired.Has(ordinal) || order.IsRetired(ordinal)
+		counted := layout.HasNamedValidators() || desired.Has(ordinal) || layout.IsRetired(ordinal)
 		if !roster.IsAuxiliary(ordinal) && counted { // an auxiliary node is a follower, or an additional node behind a remote signer
 			chainNode.role = ExistingValidator
 		}
@@ -254,9 +254,9 @@ func (a *adoption) addFutureSpare(name string) error {
 	return nil
 }
 
-// runsInSharedSet reports whether the node's StatefulSet has the same name and cluster as a.sharedSet, which must not be nil. Unlike
+// matchesSharedSetByName reports whether the node's StatefulSet has the same name and cluster as a.sharedSet, which must not be nil. Unlike
 // inSharedSet, it does not compare pointers.
-func (a *adoption) runsInSharedSet(chainNode *node) bool {
+func (a *adoption) matchesSharedSetByName(chainNode *node) bool {
 	return chainNode.statefulSet != nil && chainNode.statefulSet.Name == a.sharedSet.Name && chainNode.cluster == a.sharedCluster()
 }
 
@@ -267,7 +267,7 @@ func (a *adoption) checkNewNodeConflicts() error {
 		if !chainNode.isNewValidatorOrSpare() {
 			continue
 		}
-		if a.sharedSet != nil && !a.runsInSharedSet(chainNode) {
+		if a.sharedSet != nil && !a.matchesSharedSetByName(chainNode) {
 			return fault.New(fault.Config, "cannot add %s to ValidatorNetwork %s, whose validators share StatefulSet %s",
 				chainNode.workload(), a.Network, a.sharedSet.Name).
 				WithAdvice("adopt it as a separate network with --network NAME, or exclude it with --selector; " +

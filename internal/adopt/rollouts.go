@@ -22,29 +22,29 @@ import (
 // warns about the others.
 func (a *adoption) checkRollouts() {
 	var seen []*appsv1.StatefulSet
-	order := a.workloads.Layout
+	layout := a.workloads.Layout
 	for _, chainNode := range a.managedNodes() {
 		if chainNode.statefulSet == nil || slices.Contains(seen, chainNode.statefulSet) {
 			continue
 		}
 		seen = append(seen, chainNode.statefulSet)
-		ordinal, _ := order.Ordinal(chainNode.name)
+		ordinal, _ := layout.Ordinal(chainNode.name)
 		switch finding, isHazard := hazard.FindUnpausedRollout(chainNode.statefulSet); {
-		case !isHazard, order.IsWatchOnly(ordinal) && chainNode.role == Follower: // no risk, or a non-validator node that Rollcall only observes
-		case order.IsWatchOnly(ordinal) || !hazard.CanPauseRollout(chainNode.statefulSet):
+		case !isHazard, layout.IsWatchOnly(ordinal) && chainNode.role == Follower: // no risk, or a non-validator node that Rollcall only observes
+		case layout.IsWatchOnly(ordinal) || !hazard.CanPauseRollout(chainNode.statefulSet):
 			a.warn(finding.Message, finding.Advice)
 		default:
 			a.unpausedOrdinals = append(a.unpausedOrdinals, ordinal)
 		}
 	}
 	if len(a.unpausedOrdinals) > 0 && !a.PauseRollouts {
-		a.warn(hazard.DescribeUnpausedRollout(statefulSetNames(order, a.unpausedOrdinals)), remedy.Text("add --pause-rollouts"))
+		a.warn(hazard.DescribeUnpausedRollout(statefulSetNames(layout, a.unpausedOrdinals)), remedy.Text("add --pause-rollouts"))
 	}
 }
 
-func statefulSetNames(order roster.Layout, ordinals []int) (names []string) {
+func statefulSetNames(layout roster.Layout, ordinals []int) (names []string) {
 	for _, ordinal := range ordinals {
-		names = append(names, order.StatefulSetName(ordinal))
+		names = append(names, layout.StatefulSetName(ordinal))
 	}
 	return names
 }
@@ -65,16 +65,16 @@ func (p *Proposal) DescribeRolloutPause() string {
 // Second, each write checks that the lock is free after reading the StatefulSet, and fails if the StatefulSet has changed since that
 // read.
 func (p *Proposal) PauseRollouts(ctx context.Context) error {
-	order := roster.LayoutOf(p.Network)
-	fencingRecords, err := workload.FencingRecords(ctx, p.clients, order)
+	layout := roster.LayoutOf(p.Network)
+	fencingRecords, err := workload.FencingRecords(ctx, p.clients, layout)
 	if err != nil {
 		return err
 	}
 	for _, ordinal := range p.unpausedOrdinals {
-		auth := workload.WriteAuth{Token: fencingRecords[order.Workload(ordinal)].Token, CheckLock: p.requireFreeLock}
+		auth := workload.WriteAuth{Token: fencingRecords[layout.Workload(ordinal)].Token, CheckLock: p.requireFreeLock}
 		updates := []workload.Update{{Ordinal: ordinal, Strategy: workload.PauseRollout}}
 		if _, err := workload.New(p.clients, p.Network).Apply(ctx, updates, auth); err != nil {
-			return fault.Wrap(err, "the nodes are adopted, but the rollout of %s may not be paused", order.Workload(ordinal))
+			return fault.Wrap(err, "the nodes are adopted, but the rollout of %s may not be paused", layout.Workload(ordinal))
 		}
 	}
 	return nil

@@ -112,7 +112,7 @@ func (a *adoption) writeExtraNodes(context.Context) error {
 			if extra.listedAsValidator {
 				continue
 			}
-			if _, taken := a.order().Ordinal(extra.name); taken {
+			if _, taken := a.layout().Ordinal(extra.name); taken {
 				return fault.New(fault.Config, "cannot add %s to ValidatorNetwork %s: the name %s is taken",
 					extra.workload(), a.Network, extra.name).
 					WithAdvice("add it to spec.workload.nodes under another name, with signsFor: %s", chainNode.name)

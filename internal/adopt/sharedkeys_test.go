@@ -44,7 +44,7 @@ func TestNodesBehindOneSignerAreOneValidator(t *testing.T) {
 	require.NoError(t, a.writeValidators(ctx))
 	require.NoError(t, a.writeExtraNodes(ctx))
 	require.Equal(t, []string{"alice"}, a.network.Spec.Workload.Names)
-	order := a.order()
+	order := a.layout()
 	require.Equal(t, []string{"bob"}, order.Names(order.NodesSharingSignerWith(0)))
 	require.Equal(t, []string{"alice-chaind", "bob-chaind"}, order.StatefulSets())
 	require.Contains(t, order.NodeSpec(order.AuxiliaryNodes()[0]).RPC, "bob")

@@ -34,10 +34,10 @@ func (a *adoption) isIgnoredInSharedSet(chainNode *node) bool {
 func (a *adoption) writeValidators(context.Context) error {
 	var existingValidators []string // the existing network's desired validators
 	if a.existing != nil {
-		order := a.orderOf(a.existing)
+		layout := a.layoutOf(a.existing)
 		// The error means that the spec has too few names. It is ignored here, because the reconcile step reports it.
-		desired, _ := order.ValidatorsForCount(int(network.TargetCount(a.existing, network.CountInputs{})))
-		existingValidators = order.Names(desired)
+		desired, _ := layout.ValidatorsForCount(int(network.TargetCount(a.existing, network.CountInputs{})))
+		existingValidators = layout.Names(desired)
 	}
 	a.setSpecClusters()
 	a.addNames(existingValidators)
@@ -58,15 +58,15 @@ func (a *adoption) writeValidators(context.Context) error {
 	if a.existing == nil {
 		a.deriveTemplates(entries)
 	}
-	order, spec := a.order(), &a.network.Spec.Workload
+	layout, spec := a.layout(), &a.network.Spec.Workload
 	for _, entry := range entries {
 		described := slices.ContainsFunc(spec.Nodes, func(e v1alpha1.NodeSpec) bool { return e.Name == entry.Name })
-		entry = a.withoutTemplateValues(order, entry)
+		entry = a.withoutTemplateValues(layout, entry)
 		if !described && entry != (v1alpha1.NodeSpec{Name: entry.Name}) {
 			spec.Nodes = append(spec.Nodes, entry)
 		}
 	}
-	if a.existing == nil && len(a.order().StatefulSets()) == 0 {
+	if a.existing == nil && len(a.layout().StatefulSets()) == 0 {
 		spec.StatefulSet = ""
 	}
 	return nil
@@ -101,10 +101,10 @@ func (a *adoption) addNames(existingValidators []string) {
 // setCount sets the desired count and its limits. It returns an error if that count would select a node without a
 // stake, because the next operation would then move stake.
 func (a *adoption) setCount(existingValidators []string) error {
-	spec, order, staked := &a.network.Spec, a.order(), namesOf(a.nodesWithRole(Validator))
+	spec, layout, staked := &a.network.Spec, a.layout(), namesOf(a.nodesWithRole(Validator))
 	count := len(existingValidators) + len(staked)
-	desired, _ := order.ValidatorsForCount(count) // cannot fail, because addNames has added enough names
-	for _, name := range order.Names(desired) {
+	desired, _ := layout.ValidatorsForCount(count) // cannot fail, because addNames has added enough names
+	for _, name := range layout.Names(desired) {
 		if !slices.Contains(existingValidators, name) && !slices.Contains(staked, name) {
 			return a.joinOrderError(name, staked)
 		}
@@ -112,7 +112,7 @@ func (a *adoption) setCount(existingValidators []string) error {
 	maxValidators := max(count, int(spec.Safety.MaxValidators))
 	if a.sharedSet != nil {
 		var err error
-		if maxValidators, err = a.maxValidatorsForSharedSet(order, maxValidators); err != nil {
+		if maxValidators, err = a.maxValidatorsForSharedSet(layout, maxValidators); err != nil {
 			return err
 		}
 	}
@@ -144,12 +144,12 @@ func (a *adoption) joinOrderError(candidate string, staked []string) error {
 
 // maxValidatorsForSharedSet raises limit, the value of spec.safety.maxValidators, until it includes the last spare of a shared StatefulSet. A
 // scale-up may stake any pod of such a StatefulSet, so only this limit keeps out the pods that the user has not named.
-func (a *adoption) maxValidatorsForSharedSet(order roster.Layout, limit int) (int, error) {
+func (a *adoption) maxValidatorsForSharedSet(layout roster.Layout, limit int) (int, error) {
 	for _, chainNode := range a.nodesWithRole(Spare) {
-		ordinal, _ := order.Ordinal(chainNode.name)
-		for included, _ := order.ValidatorsForCount(limit); !included.Has(ordinal); limit++ {
-			withNext, _ := order.ValidatorsForCount(limit + 1) // cannot fail, because a StatefulSet's pod names never run out
-			next := order.Name(withNext.Without(included)[0])
+		ordinal, _ := layout.Ordinal(chainNode.name)
+		for included, _ := layout.ValidatorsForCount(limit); !included.Has(ordinal); limit++ {
+			withNext, _ := layout.ValidatorsForCount(limit + 1) // cannot fail, because a StatefulSet's pod names never run out
+			next := layout.Name(withNext.Without(included)[0])
 			if other := a.nodeNamed(next); other == nil || other.role != Spare {
 				return 0, fault.New(fault.Config, "%s cannot be a spare unless %s is, because the pods of a StatefulSet join in order", chainNode.name, next).
 					WithAdvice("add --spare %s", next)
@@ -197,20 +197,20 @@ func (a *adoption) withLocation(chainNode *node, entry v1alpha1.NodeSpec) (v1alp
 // deriveTemplates sets a new network's name templates, such as "{pod}-keys", to the patterns that fit the most
 // validators.
 func (a *adoption) deriveTemplates(entries []v1alpha1.NodeSpec) {
-	order, spec := a.order(), &a.network.Spec
+	layout, spec := a.layout(), &a.network.Spec
 	// These are the values of allowConstant. Validators can share a Secret, for example, but each needs its own RPC address.
 	const allowSharedName, distinctNames = true, false
 	derive := func(allowConstant bool, field func(v1alpha1.NodeSpec) string) string {
 		var ordinals []int
 		values := map[int]string{}
 		for _, entry := range entries {
-			ordinal, _ := order.Ordinal(entry.Name)
+			ordinal, _ := layout.Ordinal(entry.Name)
 			ordinals = append(ordinals, ordinal)
 			values[ordinal] = field(entry)
 		}
-		return commonTemplate(order, ordinals, values, allowConstant)
+		return commonTemplate(layout, ordinals, values, allowConstant)
 	}
-	if order.HasNamedValidators() {
+	if layout.HasNamedValidators() {
 		statefulSet := derive(distinctNames, func(e v1alpha1.NodeSpec) string { return e.StatefulSet })
 		spec.Workload.StatefulSet = cmp.Or(statefulSet, roster.NamePlaceholder)
 	}
@@ -224,9 +224,9 @@ func (a *adoption) deriveTemplates(entries []v1alpha1.NodeSpec) {
 }
 
 // withoutTemplateValues clears the fields of an entry whose values already follow from the name templates.
-func (a *adoption) withoutTemplateValues(order roster.Layout, entry v1alpha1.NodeSpec) v1alpha1.NodeSpec {
-	ordinal, _ := order.Ordinal(entry.Name)
-	if entry.StatefulSet == order.StatefulSetName(ordinal) {
+func (a *adoption) withoutTemplateValues(layout roster.Layout, entry v1alpha1.NodeSpec) v1alpha1.NodeSpec {
+	ordinal, _ := layout.Ordinal(entry.Name)
+	if entry.StatefulSet == layout.StatefulSetName(ordinal) {
 		entry.StatefulSet = ""
 	}
 	// The value of {pod} depends on the entry's workload, so the templates are expanded in a temporary copy of the network that lists
@@ -240,14 +240,14 @@ func (a *adoption) withoutTemplateValues(order roster.Layout, entry v1alpha1.Nod
 		Pod:         entry.Pod,
 		Selector:    entry.Selector,
 	}}
-	order = a.orderOf(&scratch)
+	layout = a.layoutOf(&scratch)
 	templates := map[*string]string{
 		&entry.RPC:            scratch.Spec.Chain.RPC,
 		&entry.Secret:         scratch.Spec.Keys.Secret,
 		&entry.ConsensusEntry: scratch.Spec.Keys.ConsensusEntry,
 	}
 	for value, template := range templates {
-		if order.ExpandPlaceholders(*value, ordinal) == order.ExpandPlaceholders(template, ordinal) {
+		if layout.ExpandPlaceholders(*value, ordinal) == layout.ExpandPlaceholders(template, ordinal) {
 			*value = ""
 		}
 	}

@@ -163,7 +163,7 @@ func TestAStatefulSetWithoutAPersistentVolumeIsOnlyWatched(t *testing.T) {
 	ns.pods[0].Spec.Volumes = nil
 	a, err := ns.describe(t, nil)
 	require.NoError(t, err)
-	require.Error(t, a.order().RequireRestartable(0))
+	require.Error(t, a.layout().RequireRestartable(0))
 }
 
 func TestBarePodsGetStableSelectorsAndServices(t *testing.T) {
@@ -175,7 +175,7 @@ func TestBarePodsGetStableSelectorsAndServices(t *testing.T) {
 	ns.addService("all", "chain", defaultRPCPort)
 	a, err := ns.describe(t, nil)
 	require.NoError(t, err)
-	order := a.order()
+	order := a.layout()
 	require.Equal(t, "app=chain,chain-node=bob", order.NodeSpec(1).Selector)
 	require.Equal(t, a.nodes[1].key, order.PublicKey(1))
 	require.Equal(t, "http://rollcall-rpc-{name}.{namespace}:26657", a.network.Spec.Chain.RPC)

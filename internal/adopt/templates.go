@@ -12,9 +12,9 @@ import (
 //
 // values holds one name for each validator, by ordinal (the validator's index in the network). If allowConstant is true, a name that several
 // validators share also counts as a template.
-func commonTemplate(order roster.Layout, ordinals []int, values map[int]string, allowConstant bool) (best string) {
+func commonTemplate(layout roster.Layout, ordinals []int, values map[int]string, allowConstant bool) (best string) {
 	placeholders := []string{"{pod}", "{ordinal}", "{id}"}
-	if order.HasNamedValidators() { // validators are listed by name, so their ordinals may change
+	if layout.HasNamedValidators() { // validators are listed by name, so their ordinals may change
 		placeholders = []string{roster.NamePlaceholder}
 	}
 	bestMatches, tried := 0, map[string]bool{}
@@ -24,7 +24,7 @@ func commonTemplate(order roster.Layout, ordinals []int, values map[int]string, 
 		}
 		tried[template] = true
 		matches := len(slices.DeleteFunc(slices.Clone(ordinals), func(ordinal int) bool {
-			return values[ordinal] == "" || order.ExpandPlaceholders(template, ordinal) != order.ExpandPlaceholders(values[ordinal], ordinal)
+			return values[ordinal] == "" || layout.ExpandPlaceholders(template, ordinal) != layout.ExpandPlaceholders(values[ordinal], ordinal)
 		}))
 		if matches > bestMatches && matches >= minMatches {
 			best, bestMatches = template, matches
@@ -33,7 +33,7 @@ func commonTemplate(order roster.Layout, ordinals []int, values map[int]string, 
 	const minMatchesForPattern, minMatchesForConstant = 1, 2
 	for _, ordinal := range ordinals {
 		for _, placeholder := range placeholders {
-			for _, template := range substitutions(values[ordinal], order.ExpandPlaceholders(placeholder, ordinal), placeholder) {
+			for _, template := range substitutions(values[ordinal], layout.ExpandPlaceholders(placeholder, ordinal), placeholder) {
 				try(template, minMatchesForPattern)
 			}
 		}

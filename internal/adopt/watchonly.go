@@ -60,10 +60,10 @@ func (a *adoption) findUnmanagedReplica(chainNode *node) string {
 		}
 	}
 	if a.existing != nil {
-		order := roster.LayoutOf(a.existing)
-		for _, ordinal := range order.NamedNodes() {
-			if order.StatefulSetName(ordinal) == chainNode.statefulSet.Name {
-				managedPods[order.PodName(ordinal)] = true
+		layout := roster.LayoutOf(a.existing)
+		for _, ordinal := range layout.NamedNodes() {
+			if layout.StatefulSetName(ordinal) == chainNode.statefulSet.Name {
+				managedPods[layout.PodName(ordinal)] = true
 			}
 		}
 	}
@@ -90,19 +90,19 @@ func (n *node) withWorkload(entry v1alpha1.NodeSpec) v1alpha1.NodeSpec {
 }
 
 // nodeAt returns the node that a network lists at an ordinal (an index in the network), or nil if that node is not among nodes.
-func nodeAt(order roster.Layout, ordinal int, nodes []*node) *node {
+func nodeAt(layout roster.Layout, ordinal int, nodes []*node) *node {
 	matches := func(chainNode *node) bool {
-		aloneInWorkload := chainNode.statefulSet == nil || order.HasOwnStatefulSet(ordinal) && workload.Replicas(chainNode.statefulSet) == 1
-		sameWorkload := aloneInWorkload && order.Workload(ordinal).Path() == chainNode.workload()
-		samePod := !order.PodNameVaries(ordinal) && chainNode.pod.Name == order.PodName(ordinal)
+		aloneInWorkload := chainNode.statefulSet == nil || layout.HasOwnStatefulSet(ordinal) && workload.Replicas(chainNode.statefulSet) == 1
+		sameWorkload := aloneInWorkload && layout.Workload(ordinal).Path() == chainNode.workload()
+		samePod := !layout.PodNameVaries(ordinal) && chainNode.pod.Name == layout.PodName(ordinal)
 		return sameWorkload || samePod
 	}
-	if order.IsWatchOnly(ordinal) {
-		selector, err := labels.Parse(order.NodeSpec(ordinal).Selector) // if it is invalid, listWorkloads returns the error later
+	if layout.IsWatchOnly(ordinal) {
+		selector, err := labels.Parse(layout.NodeSpec(ordinal).Selector) // if it is invalid, listWorkloads returns the error later
 		matches = func(chainNode *node) bool { return err == nil && selector.Matches(labels.Set(chainNode.pod.Labels)) }
 	}
 	for _, chainNode := range nodes {
-		if chainNode.inCluster(order.Cluster(ordinal)) && matches(chainNode) {
+		if chainNode.inCluster(layout.Cluster(ordinal)) && matches(chainNode) {
 			return chainNode
 		}
 	}
@@ -113,12 +113,12 @@ func nodeAt(order roster.Layout, ordinal int, nodes []*node) *node {
 // that is possible.
 func (a *adoption) replaceSelectors(context.Context) error {
 	for _, chainNode := range a.managedNodes() {
-		order := a.order()
-		ordinal, _ := order.Ordinal(chainNode.name)
-		if reason, _ := a.reasonWatchOnly(chainNode); a.outdatedReason != "" || !order.IsWatchOnly(ordinal) || reason != "" {
+		layout := a.layout()
+		ordinal, _ := layout.Ordinal(chainNode.name)
+		if reason, _ := a.reasonWatchOnly(chainNode); a.outdatedReason != "" || !layout.IsWatchOnly(ordinal) || reason != "" {
 			continue
 		}
-		if n, ok := withEntry(a.network, ordinal, chainNode.withWorkload(order.NodeSpec(ordinal))); ok {
+		if n, ok := withEntry(a.network, ordinal, chainNode.withWorkload(layout.NodeSpec(ordinal))); ok {
 			a.network = n
 			a.edits = append(a.edits, fmt.Sprintf("replace the selector of %s with %s, so that Rollcall can restart it", chainNode.name, chainNode.workload()))
 		}

@@ -42,7 +42,7 @@ func advise(f *Facts, signing *signingStatus, pageStatus pageState) (advice []Ad
 		advice = append(advice, signing.adviseHalt(f))
 	case producing:
 		advice = append(advice, signing.adviseProblems(f)...)
-		if signing.TolerableFailures == 0 && !signing.isEveryValidatorCritical() && len(signing.awaitedValidatorNames()) == 0 {
+		if signing.TolerableFailures == 0 && !signing.isEveryValidatorCritical() && len(signing.namesNeededForFaultTolerance()) == 0 {
 			advice = append(advice, Advice{
 				"Distribute the voting power more evenly",
 				"A validator with a third of the voting power can halt the chain alone. Delegate more stake to the other validators.",

@@ -17,12 +17,12 @@ import (
 // partialCensus returns the partial census. Its staking states come from the ValidatorNetwork's status or from the
 // last full census. It has no status of individual nodes.
 func (f *Facts) partialCensus() *census.Census {
-	order, entries := roster.LayoutOf(f.Network), f.Network.Status.Roster
-	if len(entries) > 0 && !order.HasNamedValidators() {
-		order = order.WithFirstOrdinal(int(entries[0].Ordinal))
+	layout, entries := roster.LayoutOf(f.Network), f.Network.Status.Roster
+	if len(entries) > 0 && !layout.HasNamedValidators() {
+		layout = layout.WithFirstOrdinal(int(entries[0].Ordinal))
 	}
 	c := &census.Census{
-		NodeStates:   &workload.NodeStates{Layout: order},
+		NodeStates:   &workload.NodeStates{Layout: layout},
 		Height:       f.Chain.Height,
 		BlockTime:    f.Chain.LastBlockAt,
 		TakenAt:      f.Chain.RespondedAt,
@@ -45,7 +45,7 @@ func (f *Facts) partialCensus() *census.Census {
 			v.StakingRecord.Status = fromFullCensus.Stake
 		}
 		// A validator with a remote signer may have several nodes. Use the first ready pod.
-		for _, node := range order.NodesOf(roster.Ordinals{ordinal}) {
+		for _, node := range layout.NodesOf(roster.Ordinals{ordinal}) {
 			if !workload.IsReady(v.Pod) {
 				v.Pod = f.Pods[node]
 			}

@@ -40,9 +40,9 @@ func (f *Facts) adviseUnreadableClusters() (advice []Advice) {
 // clustersOf returns the cluster of each node. The board compares the result between polls, because it must connect
 // again to a node that has moved to another cluster.
 func clustersOf(vnet *v1alpha1.ValidatorNetwork, ordinals []int) (names []string) {
-	order := roster.LayoutOf(vnet)
+	layout := roster.LayoutOf(vnet)
 	for _, ordinal := range ordinals {
-		names = append(names, order.Cluster(ordinal))
+		names = append(names, layout.Cluster(ordinal))
 	}
 	return names
 }

@@ -102,12 +102,12 @@ func (f *Facts) adviseFromDiagnosis(pageStatus pageState) []Advice {
 	}}
 }
 
-// takerFactory returns the client that takes a network's census, or nil if this process cannot query the network's
+// collectorFactory returns the client that takes a network's census, or nil if this process cannot query the network's
 // nodes.
-type takerFactory func(*step.Session, *v1alpha1.ValidatorNetwork) (*census.Collector, error)
+type collectorFactory func(*step.Session, *v1alpha1.ValidatorNetwork) (*census.Collector, error)
 
 // addCensusFuncs sets source.Diagnose and source.Census, which both need a census.Collector.
-func (source *DataSource) addCensusFuncs(session *step.Session, newCollector takerFactory) {
+func (source *DataSource) addCensusFuncs(session *step.Session, newCollector collectorFactory) {
 	source.Diagnose = func(ctx context.Context, vnet *v1alpha1.ValidatorNetwork) (*census.Diagnosis, error) {
 		collector, err := newCollector(session, vnet)
 		if collector == nil {
@@ -129,11 +129,11 @@ func (source *DataSource) addCensusFuncs(session *step.Session, newCollector tak
 	}
 }
 
-// inClusterTaker is the takerFactory of a process in the cluster.
-func inClusterTaker(session *step.Session, vnet *v1alpha1.ValidatorNetwork) (*census.Collector, error) {
+// inClusterCollector is the collectorFactory of a process in the cluster.
+func inClusterCollector(session *step.Session, vnet *v1alpha1.ValidatorNetwork) (*census.Collector, error) {
 	witnesses, witnessEndpoints := census.WitnessesOf(vnet)
 	adapter, err := adapters.New(vnet.Spec.Chain, append([]chain.Endpoint{census.Endpoint(vnet, 0)}, witnessEndpoints...),
-		append(census.CrossClusterOptions(session.Clients, vnet), comet.WithWitnesses(witnessEndpoints...))...)
+		append(census.CrossClusterOptions(session.Clients, vnet), comet.WithThirdPartyNodes(witnessEndpoints...))...)
 	if err != nil {
 		return nil, err
 	}
@@ -147,10 +147,10 @@ func inClusterTaker(session *step.Session, vnet *v1alpha1.ValidatorNetwork) (*ce
 	}, nil
 }
 
-// pluginTaker is the takerFactory of the kubectl plugin.
-func pluginTaker(session *step.Session, vnet *v1alpha1.ValidatorNetwork) (*census.Collector, error) {
+// pluginCollector is the collectorFactory of the kubectl plugin.
+func pluginCollector(session *step.Session, vnet *v1alpha1.ValidatorNetwork) (*census.Collector, error) {
 	if !adapters.UsesCometBFT(vnet.Spec.Chain.Adapter) || len(ordinalsToPoll(vnet)) == 0 {
 		return nil, nil
 	}
-	return NewProxiedCensusTaker(session.Clients, vnet, ordinalsToPoll(vnet))
+	return NewProxiedCollector(session.Clients, vnet, ordinalsToPoll(vnet))
 }

@@ -67,9 +67,9 @@ func (b *Board) checkFollowers(ctx context.Context) time.Duration {
 	return followerPollInterval
 }
 
-// followerProblems derives Facts.FollowerProblems from a census (the observed state of all nodes), which has already queried
+// followerProblemsFromCensus derives Facts.FollowerProblems from a census (the observed state of all nodes), which has already queried
 // the followers.
-func followerProblems(c *census.Census) map[string]string {
+func followerProblemsFromCensus(c *census.Census) map[string]string {
 	problems := map[string]string{}
 	for _, v := range c.Followers() {
 		_, problems[c.NodeStates.Layout.Name(v.Ordinal)] = c.IsSynced(&v)

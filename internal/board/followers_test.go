@@ -60,7 +60,7 @@ func TestAWitnessThatIsAFollowerIsReachedThroughItsPod(t *testing.T) {
 	t.Parallel()
 	n := facts(many(1)).withFollowers("sentry").Network
 	n.Spec.Chain.Adapter, n.Spec.Chain.RPC, n.Spec.Chain.Witnesses = "cometbft", "http://{pod}:26657", []string{"http://sentry:26657"}
-	taker, err := NewProxiedCensusTaker(&kube.Clients{}, n, ordinalsToPoll(n))
+	taker, err := NewProxiedCollector(&kube.Clients{}, n, ordinalsToPoll(n))
 	require.NoError(t, err)
 	require.Equal(t, chain.Endpoint("http://sentry-0:26657"), taker.Witnesses[0].Endpoint)
 	require.Contains(t, taker.Adapter.Endpoints(), taker.Witnesses[0].Endpoint)

@@ -102,7 +102,7 @@ func RenderCensus(vnet *v1alpha1.ValidatorNetwork, c *census.Census, lockStatus 
 	return Render(&Facts{
 		Now: c.TakenAt, PollingSince: c.TakenAt, Network: vnet, NetworkReadAt: c.TakenAt, Lock: lockStatus,
 		Pods: c.NodeStates.Pods(), NodesInUnreadableClusters: c.NodeStates.UnreadableNodes(),
-		FollowerProblems: followerProblems(c), providedCensus: c,
+		FollowerProblems: followerProblemsFromCensus(c), providedCensus: c,
 		Chain: ChainObservation{
 			RespondedAt: c.TakenAt, Height: c.Height, LastBlockAt: c.BlockTime, BlockInterval: c.BlockInterval,
 			Stopped: c.Progress != census.ChainProducing, Idle: c.Progress == census.ChainAwaitingTx, Set: c.ConsensusSet, Commits: c.Commits,
@@ -255,7 +255,7 @@ func (s *signingStatus) describeTolerance() string {
 // describeRisk describes which failure would halt the chain, for a network that cannot tolerate the failure of an
 // arbitrary validator.
 func (s *signingStatus) describeRisk() string {
-	if names := s.awaitedValidatorNames(); len(names) > 0 {
+	if names := s.namesNeededForFaultTolerance(); len(names) > 0 {
 		return "Until " + joinNames(names, "and") + pluralize(len(names), " is", " are") +
 			" verified to be signing, no other validator may fail."
 	}
@@ -277,16 +277,16 @@ func (s *signingStatus) unverifiedValidators() []validatorStatus {
 	return slices.DeleteFunc(slices.Clone(s.rows), func(m validatorStatus) bool { return !m.Unverified })
 }
 
-// awaitedValidatorNames returns the names of the new validators that the chain's fault tolerance is waiting for. They have not signed
+// namesNeededForFaultTolerance returns the names of the new validators that the chain's fault tolerance is waiting for. They have not signed
 // enough blocks yet to be counted, and once they are counted, the chain can tolerate a failure. It returns nil if counting them would
 // not be enough.
-func (s *signingStatus) awaitedValidatorNames() []string {
+func (s *signingStatus) namesNeededForFaultTolerance() []string {
 	power, unverified := s.VerifiedPower(), s.unverifiedValidators()
 	for _, m := range unverified {
 		power.Live += m.Power
 	}
 	// Test whether the chain would keep its quorum without its strongest validator, which is the last of VerifiedSigners.
-	if len(s.VerifiedSigners) == 0 || !power.MayStop(s.VerifiedSigners[len(s.VerifiedSigners)-1].Power) {
+	if len(s.VerifiedSigners) == 0 || !power.KeepsQuorumIfStopped(s.VerifiedSigners[len(s.VerifiedSigners)-1].Power) {
 		return nil
 	}
 	return namesOf(unverified)

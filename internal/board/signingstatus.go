@@ -53,7 +53,7 @@ func (s *signingStatus) criticalValidators() []chain.SetMember {
 	power := s.VerifiedPower()
 	// VerifiedSigners are the signing validators, except for new ones that have signed too few blocks to be counted. They are sorted by
 	// ascending voting power. So if the chain loses its quorum without one of them, the same is true of all that follow.
-	i := slices.IndexFunc(s.VerifiedSigners, func(m chain.SetMember) bool { return !power.MayStop(m.Power) })
+	i := slices.IndexFunc(s.VerifiedSigners, func(m chain.SetMember) bool { return !power.KeepsQuorumIfStopped(m.Power) })
 	if i < 0 {
 		return nil
 	}

@@ -52,7 +52,7 @@ type DataSource struct {
 // InClusterSource returns the source for a process in the cluster, which connects to the nodes directly.
 func InClusterSource(session *step.Session) DataSource {
 	source := apiServerSource(session)
-	source.addCensusFuncs(session, inClusterTaker)
+	source.addCensusFuncs(session, inClusterCollector)
 	source.ChainClient = func(vnet *v1alpha1.ValidatorNetwork, ordinals []int) (chain.Observer, []chain.Endpoint, string, error) {
 		var endpoints []chain.Endpoint
 		for _, ordinal := range ordinals {
@@ -60,7 +60,7 @@ func InClusterSource(session *step.Session) DataSource {
 		}
 		_, witnesses := census.WitnessesOf(vnet)
 		endpoints = append(endpoints, witnesses...)
-		options := append(census.CrossClusterOptions(session.Clients, vnet), comet.WithWitnesses(witnesses...))
+		options := append(census.CrossClusterOptions(session.Clients, vnet), comet.WithThirdPartyNodes(witnesses...))
 		adapter, err := adapters.New(vnet.Spec.Chain, endpoints, options...)
 		return adapter, endpoints, "", err
 	}
@@ -71,12 +71,12 @@ func InClusterSource(session *step.Session) DataSource {
 // Requests to the witnesses go through kube.OutsideClusterTransport, which restricts the addresses that the plugin contacts.
 func PluginSource(session *step.Session) DataSource {
 	source := apiServerSource(session)
-	source.addCensusFuncs(session, pluginTaker)
+	source.addCensusFuncs(session, pluginCollector)
 	source.ChainClient = func(vnet *v1alpha1.ValidatorNetwork, ordinals []int) (chain.Observer, []chain.Endpoint, string, error) {
 		if kind := vnet.Spec.Chain.Adapter; !adapters.UsesCometBFT(kind) {
 			return nil, nil, "With adapter " + kind + ", the chain nodes can be queried only from inside the cluster.", nil
 		}
-		collector, err := NewProxiedCensusTaker(session.Clients, vnet, ordinals)
+		collector, err := NewProxiedCollector(session.Clients, vnet, ordinals)
 		if err != nil {
 			return nil, nil, "", err
 		}
@@ -85,9 +85,9 @@ func PluginSource(session *step.Session) DataSource {
 	return source
 }
 
-// NewProxiedCensusTaker returns a client that reads the state of a CometBFT chain's nodes only through the API server's
+// NewProxiedCollector returns a client that reads the state of a CometBFT chain's nodes only through the API server's
 // pod proxy. It queries the nodes with the given ordinals, and the witnesses.
-func NewProxiedCensusTaker(clients *kube.Clients, vnet *v1alpha1.ValidatorNetwork, ordinals []int) (*census.Collector, error) {
+func NewProxiedCollector(clients *kube.Clients, vnet *v1alpha1.ValidatorNetwork, ordinals []int) (*census.Collector, error) {
 	var endpoints []chain.Endpoint
 	for _, o := range ordinals {
 		endpoint, err := podEndpoint(vnet, o)
@@ -108,7 +108,7 @@ func NewProxiedCensusTaker(clients *kube.Clients, vnet *v1alpha1.ValidatorNetwor
 		witnesses:        witnessEndpoints,
 	}
 	adapter, err := adapters.New(vnet.Spec.Chain, append(endpoints, witnessEndpoints...),
-		comet.WithTransport(transport), comet.WithWitnesses(witnessEndpoints...))
+		comet.WithTransport(transport), comet.WithThirdPartyNodes(witnessEndpoints...))
 	if err != nil {
 		return nil, err
 	}

@@ -5,7 +5,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/transition"
 )
 
@@ -31,7 +31,7 @@ func isCandidate(vnet *v1alpha1.ValidatorNetwork, ordinal int) bool {
 // elsewhere, and Rollcall might otherwise unstake it.
 func (v *Validator) dropUnrelatedStakingRecord(vnet *v1alpha1.ValidatorNetwork) {
 	stakedWithOtherKey := v.StakingRecord.Foreign && v.SetEntry == nil && v.IsStaked()
-	if stakedWithOtherKey && isCandidate(vnet, v.Ordinal) && !control.Disabled("foreign-operator") {
+	if stakedWithOtherKey && isCandidate(vnet, v.Ordinal) && !guardswitch.DisabledByTest("foreign-operator") {
 		v.StakingRecord = chain.StakingRecord{Status: chain.Unstaked, Tokens: "0",
 			Height: v.StakingRecord.Height, Operator: v.StakingRecord.Operator, Foreign: true}
 	}

@@ -199,8 +199,8 @@ func (c *Census) IsPodUnknown(validator Validator) bool {
 		c.NodeStates.ByOrdinal[validator.Ordinal].ExpectsPod
 }
 
-// MayHavePod reports whether a node has a pod, or may have one in a cluster that could not be read.
-func (c *Census) MayHavePod(validator Validator) bool {
+// MightHavePod reports whether a node has a pod, or may have one in a cluster that could not be read.
+func (c *Census) MightHavePod(validator Validator) bool {
 	return validator.Pod != nil || c.IsPodUnknown(validator)
 }
 
@@ -357,7 +357,7 @@ func (col *Collector) observe(ctx context.Context, census *Census, options Optio
 	if err := col.checkChainHeight(census); err != nil {
 		return err
 	}
-	if err := col.checkHeadIsCurrentHistory(census); err != nil {
+	if err := col.requireHeadOnCurrentHistory(census); err != nil {
 		return err
 	}
 	if err := col.readConsensus(ctx, census, options); err != nil {

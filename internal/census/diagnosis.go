@@ -64,9 +64,9 @@ type Diagnosis struct {
 	// FailedFollowers are the nodes without a stake, such as sentries, that have failed and so relay no votes. Their
 	// height does not show the failure, because on a halted chain they can still have the last block.
 	FailedFollowers []string `json:"-"`
-	// MayResolveItself is true if the halt may end without any action by this network's user. That is the case if the
+	// MightResolveItself is true if the halt may end without any action by this network's user. That is the case if the
 	// validators lack peers, and those peers are still starting or belong to other operators, who might repair them.
-	MayResolveItself bool `json:"-"`
+	MightResolveItself bool `json:"-"`
 
 	affected affectedNodes // the validators that Message names
 }
@@ -136,8 +136,8 @@ func (r nodeReport) problem(respondingCount int) (cause Cause, detail string) {
 		return cause, detail
 	}
 	switch {
-	case r.wrongKey != "":
-		return CauseKeyMismatch, r.wrongKey
+	case r.keyMismatchMessage != "":
+		return CauseKeyMismatch, r.keyMismatchMessage
 	case r.node != nil:
 		// Having no peers is not a fault if this is the only node that runs.
 		if r.node.Peers == 0 && respondingCount > 1 {
@@ -296,7 +296,7 @@ func (d *Diagnosis) explainMinority(reports []nodeReport, managedPower int64) {
 	const contact = "contact the operators of the other validators"
 	if i := slices.IndexFunc(reports, func(report nodeReport) bool { return report.power > 0 && report.node != nil && report.node.Peers == 0 }); i >= 0 {
 		d.setCause(CauseNoPeers, affectedNodes{names: []string{reports[i].name}, power: reports[i].power})
-		d.Remedy, d.Command, d.MayResolveItself = remedy.Text(checkPeersAdvice+", or "+contact), remedy.Command{}, true
+		d.Remedy, d.Command, d.MightResolveItself = remedy.Text(checkPeersAdvice+", or "+contact), remedy.Command{}, true
 		return
 	}
 	d.Cause, d.Remedy = CauseTooLittlePower, remedy.Text(contact)

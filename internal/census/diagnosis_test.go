@@ -66,7 +66,7 @@ func TestTheCauseOfAHalt(t *testing.T) {
 			r.node, r.power, r.starting, r.keyRemoved = nil, 150, true, true
 		}, 450, CauseTooLittlePower, "a handover has removed the key on validator-0"},
 		"another key in the Secret": {2, func(r *nodeReport) {
-			r.node, r.starting, r.wrongKey = nil, true, "its Secret holds only the public key"
+			r.node, r.starting, r.keyMismatchMessage = nil, true, "its Secret holds only the public key"
 		}, 400, CauseKeyMismatch, "the staked key is missing on validator-0, validator-1"},
 		"a stuck round":       {2, func(r *nodeReport) { r.inspection.Stuck = true }, 400, CauseStuckRound, "prevote step on validator-0, validator-1"},
 		"external validators": {0, nil, 1000, CauseTooLittlePower, "only 400 of 1000"},

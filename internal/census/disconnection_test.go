@@ -151,7 +151,7 @@ func TestADiagnosisNamesFailedPeers(t *testing.T) {
 			require.Equal(t, c.cause, d.Cause, d.Message)
 			require.Regexp(t, c.message, d.Message)
 			require.Regexp(t, c.next, d.FullAdvice().String())
-			require.Equal(t, c.mayPass, d.MayResolveItself)
+			require.Equal(t, c.mayPass, d.MightResolveItself)
 		})
 	}
 }

@@ -27,7 +27,7 @@ func (d *Diagnosis) explainDisconnection(vnet *v1alpha1.ValidatorNetwork, survey
 	d.Cause, d.affected = CausePeersFailed, disconnected.validators
 	// On a chain that is shared with other companies, they may end the halt: they can repair the unmanaged peers, or
 	// restore a quorum together with those of this network's validators that are still connected.
-	d.MayResolveItself = needsExternalValidators && (len(disconnected.unmanaged) > 0 || disconnected.validators.power < workingPower)
+	d.MightResolveItself = needsExternalValidators && (len(disconnected.unmanaged) > 0 || disconnected.validators.power < workingPower)
 	if len(disconnected.unmanaged) > 0 {
 		causes = append(causes, describeUnmanaged(disconnected.unmanaged))
 		d.Remedy, d.Command = unmanagedPeerAdvice(vnet, disconnected.unmanaged)
@@ -37,7 +37,7 @@ func (d *Diagnosis) explainDisconnection(vnet *v1alpha1.ValidatorNetwork, survey
 	}
 	if len(disconnected.followers) > 0 {
 		causes = slices.Insert(causes, 0, describeFollowers(disconnected.followers))
-		d.MayResolveItself = d.MayResolveItself || disconnected.followers[0].cause == CauseStarting
+		d.MightResolveItself = d.MightResolveItself || disconnected.followers[0].cause == CauseStarting
 		d.Remedy, d.Command = followerAdvice(vnet, surveyed.nodeStates.Layout, disconnected.followers)
 		if disconnected.followersAssumed {
 			d.Remedy = remedy.New("if the validators do not connect through those followers, %s; otherwise %s", checkPeersAdvice, d.Remedy)

@@ -29,8 +29,8 @@ const (
 )
 
 const (
-	// haltSources is the maximum number of nodes that are queried to confirm a halt.
-	haltSources = 3
+	// maxHaltConfirmationNodes is the maximum number of nodes that are queried to confirm a halt.
+	maxHaltConfirmationNodes = 3
 	// minRecheck and maxRecheck bound the wait before a suspected halt is checked again.
 	minRecheck, maxRecheck = 500 * time.Millisecond, 2 * time.Second
 )
@@ -81,7 +81,7 @@ func (col *Collector) detectChainProgress(ctx context.Context, census *Census) (
 		return ChainProducing, nil
 	}
 	sources := col.DataSources(census)
-	sources = sources[:min(len(sources), haltSources)]
+	sources = sources[:min(len(sources), maxHaltConfirmationNodes)]
 	if state := col.progressByPhase(ctx, census, sources); state != ChainHalted {
 		return state, nil
 	}
@@ -93,7 +93,7 @@ func (col *Collector) detectChainProgress(ctx context.Context, census *Census) (
 	case <-time.After(min(max(2*interval, minRecheck), maxRecheck)):
 	}
 	state := col.progressByPhase(ctx, census, sources)
-	if col.HasNewBlockSince(ctx, census, haltSources) {
+	if col.HasNewBlockSince(ctx, census, maxHaltConfirmationNodes) {
 		return ChainProducing, nil
 	}
 	return state, context.Cause(ctx)

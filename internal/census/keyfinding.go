@@ -69,7 +69,7 @@ func recommendKeyRestore(subject FindingSubject) Recommendation {
 		// Another network is handing the key over to this network, and the node runs with a temporary key until then.
 		// In the command, the parameter floor is the height above which the new signer is allowed to sign.
 		undo = remedy.UseTemporaryKey.WithText("restore the temporary key in the Secret")
-		finish = remedy.Handover(subject.name()).WithParameter(operation.ParamSide, "in").WithParameter(operation.ParamFloor, "HEIGHT")
+		finish = remedy.Handover(subject.name()).WithParameter(operation.ParamSide, "in").WithParameter(operation.ParamMinSigningHeight, "HEIGHT")
 	case subject.entry.KeyMismatch == SecretPublicOnly:
 		finish = remedy.Handover(subject.name())
 	}

@@ -150,8 +150,8 @@ func (c *Census) allCommits() []chain.Commit {
 	return c.Commits
 }
 
-// MayVoteLate reports whether the commits are expected to lack some votes of a healthy validator.
-func (c *Census) MayVoteLate(address string) bool { return c.stopThresholds[address] > 0 }
+// ToleratesLateVotes reports whether the commits are expected to lack some votes of a healthy validator.
+func (c *Census) ToleratesLateVotes(address string) bool { return c.stopThresholds[address] > 0 }
 
 // UsualMissShare returns the share of commits that a validator misses while it runs; 0 unless it is often late.
 func (c *Census) UsualMissShare(address string) float64 {
@@ -167,7 +167,7 @@ func (c *Census) UsualMissShare(address string) float64 {
 func (c *Census) WithConfirmedPower() *Census {
 	confirmed := *c
 	for _, setEntry := range c.ConsensusSet.Members {
-		if c.MayVoteLate(setEntry.Address) && c.CountsAsLive(setEntry.Address) && !c.signedWithin(setEntry.Address, minStopThreshold) {
+		if c.ToleratesLateVotes(setEntry.Address) && c.CountsAsLive(setEntry.Address) && !c.signedWithin(setEntry.Address, minStopThreshold) {
 			confirmed.Power.Live -= setEntry.Power
 		}
 	}

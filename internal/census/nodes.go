@@ -115,7 +115,7 @@ func (col *Collector) ProducesBlocksAlone(ctx context.Context, ordinal int, node
 	}
 	set, err := col.Adapter.Set(ctx, col.endpoint(ordinal), node.Height)
 	return set, err == nil && slices.ContainsFunc(set.Members, func(setEntry chain.SetMember) bool {
-		return node.MayUseKey(setEntry.Address) && hasQuorumAlone(set, setEntry)
+		return node.MightUseKey(setEntry.Address) && hasQuorumAlone(set, setEntry)
 	})
 }
 
@@ -132,8 +132,8 @@ func (c *Census) IsSynced(validator *Validator) (bool, string) {
 		return false, fmt.Sprintf("does not respond to RPC requests: %v", validator.NodeErr)
 	case validator.Node == nil:
 		return false, "was not queried"
-	// MayUseKey is false only if the node reports another key.
-	case !validator.IsFollower() && !validator.Node.MayUseKey(validator.Identity.Address):
+	// MightUseKey is false only if the node reports another key.
+	case !validator.IsFollower() && !validator.Node.MightUseKey(validator.Identity.Address):
 		return false, fmt.Sprintf("runs with consensus key %s instead of %s", validator.Node.Address, validator.Identity.Address)
 	case c.isIsolated(validator): // such a node also reports that it is catching up
 		return false, "has no peers"

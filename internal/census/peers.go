@@ -7,7 +7,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/census/mesh"
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -31,7 +31,7 @@ func (col *Collector) QueryMesh(ctx context.Context, census *Census, ordinals []
 			links, err := reporter.Links(ctx, col.endpoint(ordinal))
 			// Safety check: a node whose peers cannot be read is left out of the mesh, so that no restart relies on its
 			// connections. Only a test can disable the check, and the node then counts as connected.
-			if err != nil && control.Disabled("unknown-peers") {
+			if err != nil && guardswitch.DisabledByTest("unknown-peers") {
 				return mesh.Node{HasUnidentifiedPeers: true}, nil
 			}
 			return mesh.Node{PeerConnections: links}, err

@@ -58,7 +58,7 @@ func (c *Census) placement(isSigning func(Validator) bool) domains.Placement {
 		if placed.IsSigning && !c.IsSigning(validator) {
 			result.Power.Live += placed.Power
 		}
-		if placed.IsSigning && !c.MayHavePod(node) { // the validator signed the last commits, but has lost its pod since
+		if placed.IsSigning && !c.MightHavePod(node) { // the validator signed the last commits, but has lost its pod since
 			placed.IsSigning, result.Power.Live = false, result.Power.Live-placed.Power
 		}
 		result.Validators = append(result.Validators, placed)

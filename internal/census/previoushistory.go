@@ -71,9 +71,9 @@ func (col *Collector) predatesRecordedBlock(node chain.Node) bool {
 		node.Height >= block.Height && node.BlockTime.Before(block.Time)
 }
 
-// checkHeadIsCurrentHistory returns an error if a leftover node has the highest block. Its height would otherwise be used
+// requireHeadOnCurrentHistory returns an error if a leftover node has the highest block. Its height would otherwise be used
 // as the chain's, and all other nodes would seem to lag.
-func (col *Collector) checkHeadIsCurrentHistory(census *Census) error {
+func (col *Collector) requireHeadOnCurrentHistory(census *Census) error {
 	nodes := map[int]chain.Node{}
 	for _, v := range census.AllNodes() {
 		if v.Node != nil {
@@ -150,7 +150,7 @@ func (col *Collector) separateLeftoverNodes(
 // attributeToLeftoverNodes makes the leftover nodes the cause of a halt. It replaces the earlier diagnosis, because
 // the failures of the other nodes are only a consequence.
 func (d *Diagnosis) attributeToLeftoverNodes(nodeStates *workload.NodeStates, leftovers roster.Ordinals) {
-	d.Cause, d.affected, d.MayResolveItself = CausePreviousHistory, affectedNodes{names: nodeStates.Layout.Names(leftovers)}, false
+	d.Cause, d.affected, d.MightResolveItself = CausePreviousHistory, affectedNodes{names: nodeStates.Layout.Names(leftovers)}, false
 	d.Message = fmt.Sprintf("the chain data is from a previous history of the chain on %s", listNames(d.affected.names))
 	d.Remedy, d.Command = leftoverAdvice(nodeStates, leftovers[0]), remedy.Command{}
 }

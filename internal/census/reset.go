@@ -229,7 +229,7 @@ func (col *Collector) ConfirmReset(ctx context.Context, nodeStates *workload.Nod
 
 // namedReport is the historyReport of a node or a witness, or the error of its query.
 type namedReport struct {
-	title string // the node or the witness, as it is named in messages
+	displayName string // the node or the witness, as it is named in messages
 	historyReport
 	err error
 }
@@ -248,13 +248,13 @@ func agreeOnReset(reports []namedReport) (reset Reset, _ error) {
 	for _, report := range reports {
 		switch {
 		case report.err != nil:
-			failedQueries = append(failedQueries, fmt.Sprintf("%s: %v", report.title, report.err))
+			failedQueries = append(failedQueries, fmt.Sprintf("%s: %v", report.displayName, report.err))
 		case report.evidence == "":
 			return reset, fault.New(fault.Refused, "%s still runs the recorded history of chain %s, at height %d",
-				report.title, report.ChainID, report.Height).
+				report.displayName, report.ChainID, report.Height).
 				WithAdvice("to reset the chain, first stop all nodes and delete their data: see docs/guides/reset-a-chain.md")
 		case reset.ChainID != "" && reset.ChainID != report.ChainID:
-			return reset, fault.New(fault.Refused, "%s runs chain %q, but other nodes run chain %q", report.title, report.ChainID, reset.ChainID).
+			return reset, fault.New(fault.Refused, "%s runs chain %q, but other nodes run chain %q", report.displayName, report.ChainID, reset.ChainID).
 				WithAdvice("give all nodes the same genesis, then %s", remedy.RunCommandAgain)
 		default:
 			reset.ChainID, reset.Evidence = report.ChainID, cmp.Or(reset.Evidence, "the nodes' chain "+report.evidence)

@@ -60,7 +60,7 @@ var Rules = []Rule{
 	}},
 	{Reason: ReasonWrongKey, Recommend: recommendReadingLog, DetectInChainNode: func(c *Census, v Validator) string {
 		syncProblem := c.whyUnsynced(v)
-		return textIf(syncProblem != "" && !v.IsFollower() && !v.Node.MayUseKey(v.Identity.Address), "the node "+syncProblem)
+		return textIf(syncProblem != "" && !v.IsFollower() && !v.Node.MightUseKey(v.Identity.Address), "the node "+syncProblem)
 	}},
 	{Reason: ReasonNoPeers, Recommend: recommendReadingLog, DetectInChainNode: func(c *Census, v Validator) string {
 		if c.whyUnsynced(v) == "" || !c.isIsolated(&v) {

@@ -88,8 +88,8 @@ func remoteSignersAreRecorded(vnet *v1alpha1.ValidatorNetwork) bool {
 	if last := vnet.Status.LastOperation; last != nil && completedLoadKeys(*last) {
 		return true
 	}
-	// HasAcceptedPlan means that an operation has set the validator count, which happens after load-keys.
-	return slices.ContainsFunc(vnet.Status.History, completedLoadKeys) || roster.HasAcceptedPlan(vnet)
+	// HasSetValidatorCount means that an operation has set the validator count, which happens after load-keys.
+	return slices.ContainsFunc(vnet.Status.History, completedLoadKeys) || roster.HasSetValidatorCount(vnet)
 }
 
 // updatedRosterEntry returns a copy of a validator's roster entry, with the address, the key mismatch, the staking

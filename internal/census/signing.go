@@ -64,7 +64,7 @@ func (c *Census) signedWithin(address string, commitCount int) bool {
 
 // commitsToCheck returns the commits to check for a validator's signatures: more of them if its votes may be late.
 func (c *Census) commitsToCheck(address string) []chain.Commit {
-	if c.MayVoteLate(address) {
+	if c.ToleratesLateVotes(address) {
 		return c.allCommits()
 	}
 	return c.Commits

@@ -9,8 +9,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
@@ -26,7 +26,7 @@ import (
 // therefore also checks the other validators' Secrets in the same pod template, which were probably created in the same
 // way.
 func (col *Collector) CheckSecretNotCached(ctx context.Context, ordinal int) error {
-	if control.Disabled("stale-key") { // only a test can turn this safety check off
+	if guardswitch.DisabledByTest("stale-key") { // only a test can turn this safety check off
 		return nil
 	}
 	namespace, keySecret, setName := col.Clients.Namespace, SecretName(col.Network, ordinal), col.Layout.StatefulSetName(ordinal)

@@ -37,7 +37,7 @@ type nodeReport struct {
 	starting           bool                 // its process runs and shows no sign of failing, but does not answer RPC yet
 	hasPreResetData    bool                 // its data is from before a chain reset
 	keyRemoved         bool                 // an unfinished move to another signer has removed its key
-	wrongKey           string               // why it lacks its staked key
+	keyMismatchMessage string               // why it lacks its staked key
 	log                string               // the tail of the log, and the last termination message
 }
 
@@ -113,8 +113,8 @@ func (col *Collector) surveyNodes(ctx context.Context) (*survey, error) {
 		if status, responds := nodes[o]; responds {
 			report.node = &status
 		}
-		if !report.mayRunKey(recorded[o].Address) {
-			report.wrongKey = describeKeyMismatch(recorded[o])
+		if !report.mightRunWithKey(recorded[o].Address) {
+			report.keyMismatchMessage = describeKeyMismatch(recorded[o])
 		}
 		if upgrader, ok := col.Adapter.(chain.UpgradePlanReporter); ok && report.hasUnexecutedBlock() {
 			report.plannedUpgrade, _ = upgrader.PlannedUpgradeAt(ctx, col.endpoint(o)) // if this fails, the log may still name the upgrade
@@ -126,19 +126,19 @@ func (col *Collector) surveyNodes(ctx context.Context) (*survey, error) {
 			logTail, _ = workload.LogTail(ctx, col.Clients, report.pod)
 		}
 		report.readLogs(logTail, time.Now())
-		if report.wrongKey == "" && !nodeStates.Layout.SharesSigner(o) && report.hasStartedWithoutKey(col.Network, recorded[o]) {
-			report.wrongKey = "its node has started without the private key, and needs a restart to load it"
+		if report.keyMismatchMessage == "" && !nodeStates.Layout.SharesSigner(o) && report.hasStartedWithoutKey(col.Network, recorded[o]) {
+			report.keyMismatchMessage = "its node has started without the private key, and needs a restart to load it"
 		}
 		return report
 	})
 	return &survey{nodeStates: nodeStates, ordinals: ordinals, reports: reports, total: total, leftoversAhead: ahead}, nil
 }
 
-// mayRunKey reports whether a node might be running with the key that has the given address. That is possible even if
+// mightRunWithKey reports whether a node might be running with the key that has the given address. That is possible even if
 // its Secret now holds another key, because a node loads its key only when it starts.
-func (r nodeReport) mayRunKey(address string) bool {
+func (r nodeReport) mightRunWithKey(address string) bool {
 	if r.node != nil {
-		return r.node.MayUseKey(address)
+		return r.node.MightUseKey(address)
 	}
 	return workload.IsReady(r.pod)
 }

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 )
 
 // ReadWaitingValidators finds the validators that wait for a place in the active set, and stores them in the census
@@ -18,7 +18,7 @@ func (col *Collector) ReadWaitingValidators(ctx context.Context, census *Census,
 	// The query lists all validators of the chain, so skip it unless a place in the set becomes free.
 	lister, ok := col.Adapter.(chain.CandidateLister)
 	if !ok || !slices.ContainsFunc(leaving, func(v Validator) bool { return v.SetEntry != nil }) ||
-		control.Disabled("waiting-successor") { // only a test can hide the successors from the quorum check
+		guardswitch.DisabledByTest("waiting-successor") { // only a test can hide the successors from the quorum check
 		return nil
 	}
 	candidates, err := lister.Candidates(ctx)

@@ -14,8 +14,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain/comet"
 	"github.com/rollcall-dev/rollcall/internal/chain/halt"
 	"github.com/rollcall-dev/rollcall/internal/concurrent"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
@@ -170,7 +170,7 @@ func (c *Census) HasUsableWitness() bool { return slices.ContainsFunc(c.Witnesse
 // the message "no other node can verify that ...".
 func (c *Census) RequireOtherObserver(ordinal int, factToVerify string) error {
 	switch {
-	case len(c.SyncedNodes(ordinal)) > 0 || c.HasUsableWitness() || control.Disabled("unobserved-key"): // only a test can disable this check
+	case len(c.SyncedNodes(ordinal)) > 0 || c.HasUsableWitness() || guardswitch.DisabledByTest("unobserved-key"): // only a test can disable this check
 		return nil
 	case len(c.Witnesses) > 0:
 		return fault.New(fault.Refused, "no witness and no other synced node of this network can verify that %s", factToVerify).
@@ -194,7 +194,7 @@ func (col *Collector) crossCheck(ctx context.Context, census *Census, primary So
 	if v := census.mostAdvancedNode(); v != nil && primary.WitnessNumber > 0 {
 		others = append(others, col.source(census, v))
 	}
-	if len(others) == 0 || control.Disabled("witness-agreement") {
+	if len(others) == 0 || guardswitch.DisabledByTest("witness-agreement") {
 		return nil
 	}
 	compareCtx, cancel := context.WithTimeoutCause(ctx, witnessTimeout, errSlowWitness)

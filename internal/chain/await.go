@@ -37,7 +37,7 @@ type waiter struct {
 	HaltDetector
 	nodes          Nodes
 	lastNode       Endpoint  // the node that was queried last
-	phaseCheckedAt time.Time // when isIdle last queried a node
+	phaseCheckedAt time.Time // when queryWhetherIdle last queried a node
 	waitWhileIdle  bool      // if true, the wait continues while the chain waits for a transaction
 }
 
@@ -55,10 +55,10 @@ func (w *waiter) queryAndObserve(ctx context.Context, query func(endpoint Endpoi
 	return err
 }
 
-// isIdle asks a node whether the chain is waiting for a transaction. It asks only after idleCheckInterval without a
+// queryWhetherIdle asks a node whether the chain is waiting for a transaction. It asks only after idleCheckInterval without a
 // block, and at most once in that interval; otherwise it returns false. In contrast, the embedded HaltDetector.IsIdle
 // sends no query, and only repeats what the last call of IsHalted found.
-func (w *waiter) isIdle(ctx context.Context) bool {
+func (w *waiter) queryWhetherIdle(ctx context.Context) bool {
 	phaseReporter, reportsPhase := w.nodes.(PhaseReporter)
 	if !reportsPhase || min(w.TimeSinceProgress(time.Now()), time.Since(w.phaseCheckedAt)) < idleCheckInterval {
 		return false
@@ -124,6 +124,6 @@ func AwaitBlock(ctx context.Context, nodes Nodes, blocks int64, isDone func(ctx 
 		if finished || wait.BlocksSinceStart() >= blocks {
 			return true, nil
 		}
-		return !wait.waitWhileIdle && wait.isIdle(ctx), nil
+		return !wait.waitWhileIdle && wait.queryWhetherIdle(ctx), nil
 	})
 }

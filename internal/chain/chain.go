@@ -47,9 +47,9 @@ type Node struct {
 	Links       *PeerConnections `json:"-"` // the node's peers; nil unless the node has reported the ID of each one
 }
 
-// MayUseKey reports whether the node signs with the key of a consensus address, or might do so. A node that does not
+// MightUseKey reports whether the node signs with the key of a consensus address, or might do so. A node that does not
 // report its address might use any key, so the result is then true.
-func (n Node) MayUseKey(address string) bool { return n.Address == "" || n.Address == address }
+func (n Node) MightUseKey(address string) bool { return n.Address == "" || n.Address == address }
 
 // SetMember is one validator of a consensus set.
 type SetMember struct {
@@ -232,9 +232,9 @@ type StakeRequest struct {
 	Displace DisplacementCheck // decides whether the validator is allowed to push others out of a full active set
 }
 
-// UnstakeRequest is the request for a transaction that needs only a validator's keys: Unstake, which withdraws the
+// OperatorRequest is the request for a transaction that needs only a validator's keys: Unstake, which withdraws the
 // whole self-delegation, Unjail, or Rotate.
-type UnstakeRequest struct {
+type OperatorRequest struct {
 	Keys     keys.Validator
 	Origin   Origin
 	Displace DisplacementCheck // as in StakeRequest; only Unjail uses it
@@ -274,8 +274,8 @@ type Adapter interface {
 	// funds, denomination, minimum, a used or tombstoned key, a full set.
 	Preflight(ctx context.Context, request StakeRequest) error
 	Stake(ctx context.Context, request StakeRequest) (Receipt, error)
-	Unstake(ctx context.Context, request UnstakeRequest) (Receipt, error)
-	Unjail(ctx context.Context, request UnstakeRequest) (Receipt, error)
+	Unstake(ctx context.Context, request OperatorRequest) (Receipt, error)
+	Unjail(ctx context.Context, request OperatorRequest) (Receipt, error)
 	// Outcome reports whether a transaction that was passed to Origin.RecordTx can still
 	// be included. It does not wait, and needs no key.
 	Outcome(ctx context.Context, tx InFlightTx) (TxOutcome, error)
@@ -284,10 +284,10 @@ type Adapter interface {
 // KeyRotator is an Adapter of a chain on which a validator can rotate its consensus key.
 type KeyRotator interface {
 	// PreflightRotate finds everything that would make Rotate fail, without sending.
-	PreflightRotate(ctx context.Context, request UnstakeRequest) error
+	PreflightRotate(ctx context.Context, request OperatorRequest) error
 	// Rotate changes the consensus key of the operator's validator to the request's key. The old key
 	// still signs the block that follows the transaction's block.
-	Rotate(ctx context.Context, request UnstakeRequest) (Receipt, error)
+	Rotate(ctx context.Context, request OperatorRequest) (Receipt, error)
 }
 
 // DowntimeLimiter is an Adapter of a chain that jails validators for downtime.

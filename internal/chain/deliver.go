@@ -89,7 +89,7 @@ type pendingTx struct {
 // checks, and can be nil. It must succeed before a rebroadcast, and before a first broadcast that is later than
 // safetyCheckLifetime.
 func (tx *pendingTx) poll(ctx context.Context, wait *waiter, recheck func(context.Context) error) error {
-	if wait.isIdle(ctx) {
+	if wait.queryWhetherIdle(ctx) {
 		// The chain is waiting for a transaction, so its mempools are empty. If a node had accepted this transaction,
 		// it no longer has it, and the next broadcast is due at once.
 		tx.mayBeInMempool, tx.nextBroadcastHeight = false, 0

@@ -58,13 +58,13 @@ func mergeNodeClauses(clauses []string) (merged []string) {
 		subjectsByAction[action] = append(subjectsByAction[action], subject)
 	}
 	for action, i := range indexByAction {
-		merged[i] = joinTitles(subjectsByAction[action]) + action
+		merged[i] = joinNamesWithCommonNoun(subjectsByAction[action]) + action
 	}
 	return merged
 }
 
-// joinTitles is like JoinNames, but merges a common first word: "node a" and "node b" become "nodes a and b".
-func joinTitles(fullNames []string) string {
+// joinNamesWithCommonNoun is like JoinNames, but merges a common first word: "node a" and "node b" become "nodes a and b".
+func joinNamesWithCommonNoun(fullNames []string) string {
 	noun, _, _ := strings.Cut(fullNames[0], " ")
 	var names []string
 	for _, fullName := range fullNames {

@@ -20,7 +20,7 @@ func (c *Clients) ForCluster(cluster string) *Clients {
 	if cluster == "" || cluster == c.Cluster {
 		return c
 	}
-	member, err := c.memberClients(cluster)
+	member, err := c.clientsOfMember(cluster)
 	if err != nil {
 		member = NewFailingClients(err, c.Namespace)
 	}
@@ -33,12 +33,12 @@ func (c *Clients) ForCluster(cluster string) *Clients {
 // CheckCredentials returns a fault.Config error if there are no credentials for a member cluster.
 func (c *Clients) CheckCredentials(cluster string) (err error) {
 	if cluster != "" && cluster != c.Cluster {
-		_, err = c.memberClients(cluster)
+		_, err = c.clientsOfMember(cluster)
 	}
 	return err
 }
 
-func (c *Clients) memberClients(cluster string) (*Clients, error) {
+func (c *Clients) clientsOfMember(cluster string) (*Clients, error) {
 	if c.MemberClusters != nil {
 		if all, err := c.MemberClusters(); err != nil || all[cluster] != nil {
 			return all[cluster], err

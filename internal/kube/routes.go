@@ -106,7 +106,7 @@ func (rs *routeCache) race(ctx context.Context, proxy, forward route) (_ *http.R
 	viaProxy := startAttempt(ctx, proxy)
 	select {
 	case <-viaProxy.done:
-		if !mayBeBlocked(viaProxy.err) || ctx.Err() != nil {
+		if !mightBeFirewallError(viaProxy.err) || ctx.Err() != nil {
 			return viaProxy.response, false, viaProxy.err
 		}
 	case <-time.After(wait):
@@ -114,7 +114,7 @@ func (rs *routeCache) race(ctx context.Context, proxy, forward route) (_ *http.R
 	viaForwarding := startAttempt(ctx, forward)
 	select {
 	case <-viaProxy.done:
-		if !mayBeBlocked(viaProxy.err) {
+		if !mightBeFirewallError(viaProxy.err) {
 			viaForwarding.abandon()
 			return viaProxy.response, false, viaProxy.err
 		}
@@ -128,19 +128,19 @@ func (rs *routeCache) race(ctx context.Context, proxy, forward route) (_ *http.R
 	<-viaProxy.done
 	// If port forwarding has timed out too, the likely cause is a chain node that hangs, not a firewall.
 	chainNodeHangs := errors.Is(viaForwarding.err, context.DeadlineExceeded)
-	if !mayBeBlocked(viaProxy.err) || chainNodeHangs {
+	if !mightBeFirewallError(viaProxy.err) || chainNodeHangs {
 		return viaProxy.response, false, viaProxy.err
 	}
 	return nil, false, fault.New(fault.Transient, "the pod proxy, which a firewall may block, failed: %w; and port forwarding failed: %s",
 		viaProxy.err, fault.Truncate(viaForwarding.err.Error(), 200))
 }
 
-// mayBeBlocked reports whether a firewall can explain an error of the proxy.
+// mightBeFirewallError reports whether a firewall can explain an error of the proxy.
 //
 // A refused connection does not count, because it can mean that the chain node listens only on localhost. Port
 // forwarding would reach such a node, and the user would not learn that Rollcall's pods in the cluster cannot query it.
 // The API server reports a refused connection only in the text of the error.
-func mayBeBlocked(err error) bool {
+func mightBeFirewallError(err error) bool {
 	isUnreachable := apierrors.IsServiceUnavailable(err) || apierrors.IsInternalError(err) || apierrors.IsTimeout(err)
 	return errors.Is(err, context.DeadlineExceeded) || isUnreachable && !strings.Contains(err.Error(), syscall.ECONNREFUSED.Error())
 }

@@ -86,7 +86,7 @@ type Prepared struct {
 type Reports struct {
 	Prepared *Prepared
 	Sync     *ResyncStatus
-	Work     *StartupActivity
+	Startup  *StartupActivity
 }
 
 // ParseReports finds the reports in any part of a container's log.
@@ -113,7 +113,7 @@ func ParseReports(text string) (reports Reports) {
 		case entry.Message == ResyncStatusMessage && entry.Sync != nil:
 			reports.Sync = entry.Sync
 		case entry.Message == StartupActivityMessage:
-			reports.Work = entry.Work
+			reports.Startup = entry.Work
 		}
 	}
 	return reports

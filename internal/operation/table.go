@@ -19,27 +19,27 @@ const (
 
 // The names of the parameters that code outside of the table refers to.
 const (
-	ParamValidators   = "validators"
-	ParamNames        = "names"
-	ParamImage        = "image"
-	ParamFrom         = "from" // the validator whose chain data is copied
-	ParamNoRollback   = "noRollback"
-	ParamAllowPause   = "allowPause"
-	ParamSide         = "side"  // for a key that moves between networks: whether it moves in or out
-	ParamFloor        = "floor" // the minimum height at which a moved key may sign
-	ParamTo           = "to"    // the cluster to which a validator moves
-	ParamHaltHeight   = "haltHeight"
-	ParamPropose      = "propose"
-	ParamSnapshot     = "snapshot"
-	ParamKeepOld      = "keepOld"
-	ParamYes          = "yes"
-	ParamNetwork      = "network"
-	ParamLockWait     = "lockWait"
-	ParamReadyTimeout = "readyTimeout"
-	ParamTroubleAfter = "troubleAfter" // how long a new pod's startup error is tolerated
-	ParamDryRun       = "dryRun"
-	ParamUser         = "user"
-	ParamReason       = "reason"
+	ParamValidators       = "validators"
+	ParamNames            = "names"
+	ParamImage            = "image"
+	ParamFrom             = "from" // the validator whose chain data is copied
+	ParamNoRollback       = "noRollback"
+	ParamAllowPause       = "allowPause"
+	ParamSide             = "side"  // for a key that moves between networks: whether it moves in or out
+	ParamMinSigningHeight = "floor" // the minimum height at which a moved key may sign
+	ParamTo               = "to"    // the cluster to which a validator moves
+	ParamHaltHeight       = "haltHeight"
+	ParamPropose          = "propose"
+	ParamSnapshot         = "snapshot"
+	ParamKeepOld          = "keepOld"
+	ParamYes              = "yes"
+	ParamNetwork          = "network"
+	ParamLockWait         = "lockWait"
+	ParamReadyTimeout     = "readyTimeout"
+	ParamTroubleAfter     = "troubleAfter" // how long a new pod's startup error is tolerated
+	ParamDryRun           = "dryRun"
+	ParamUser             = "user"
+	ParamReason           = "reason"
 
 	ParamSignedTx           = "signedTx"
 	ParamAbandonDelegations = "abandonDelegations"
@@ -253,14 +253,14 @@ its public key. A move between two networks takes runs in both networks.`,
 				},
 			},
 			{
-				Name: ParamFloor, Kind: Integer,
+				Name: ParamMinSigningHeight, Kind: Integer,
 				Description: "In the destination network, the minimum signing height that the source printed; if unset, the node runs without the key.",
 			},
 			{Name: ParamTo, Description: "Member of spec.clusters to which the validator moves."},
 			readyTimeoutParam.withDefaultAndDescription("10m", "How long to wait for the new signer to start and for the validator to sign again."),
 		},
 		Command: Command{
-			Name: Handover, Argument: ParamNames, ArgsUsage: "NAME", ExclusiveFlags: []string{"out", ParamFloor}, PlanInCluster: true,
+			Name: Handover, Argument: ParamNames, ArgsUsage: "NAME", ExclusiveFlags: []string{"out", ParamMinSigningHeight}, PlanInCluster: true,
 			Notes: `To move a validator to another member cluster:
   1. Install its StatefulSet and Secret there, with a temporary key or the remote signer's
      public key, and wait until the node is synced.

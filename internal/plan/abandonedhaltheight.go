@@ -6,7 +6,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
-	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
@@ -23,7 +23,7 @@ import (
 // still upgrade have no quorum. If the chain also has validators that this network does not manage, it returns nil,
 // because a user must decide.
 func stoppedAtAbandonedHeight(observed *census.Census) (stopped roster.Ordinals) {
-	if !observed.IsHalted() || len(observed.ExternalValidators()) > 0 || control.Disabled("late-halt-height-removal") {
+	if !observed.IsHalted() || len(observed.ExternalValidators()) > 0 || guardswitch.DisabledByTest("late-halt-height-removal") {
 		return nil
 	}
 	anyPassedHeight := false

@@ -34,7 +34,7 @@ func TestWhichValidatorsNeedATransactionOrAWait(t *testing.T) {
 		}
 		require.Equal(t, c.joins, len(plan.JoiningValidators(f.Census, desired)) > 0, name)
 		require.Equal(t, c.leaves, len(plan.LeavingValidators(f.Census, nil)) > 0, name)
-		require.Equal(t, c.settles, len(plan.SettlingValidators(f.Census)) > 0, name)
+		require.Equal(t, c.settles, len(plan.EnteringOrLeavingValidators(f.Census)) > 0, name)
 		require.Empty(t, plan.JoiningValidators(f.Census, nil), name)
 		require.Empty(t, plan.LeavingValidators(f.Census, desired), name)
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census/mesh"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -95,7 +95,7 @@ func strongestGroup(observed *census.Census, assume mesh.Assumption, stopped ros
 // node would wrongly seem to survive its restart. If there is such a node, all unmanaged peers are therefore left out.
 func knownMesh(observed *census.Census, stopped roster.Ordinals) mesh.Mesh {
 	if slices.ContainsFunc(observed.AllNodes(), func(validator census.Validator) bool { return isUnidentified(observed, validator, stopped) }) &&
-		!control.Disabled("unreported-relay") {
+		!guardswitch.DisabledByTest("unreported-relay") {
 		return observed.Mesh.WithoutOutsidePeers()
 	}
 	if slices.ContainsFunc(stopped, roster.IsFollower) {
@@ -109,7 +109,7 @@ func knownMesh(observed *census.Census, stopped roster.Ordinals) mesh.Mesh {
 func isUnidentified(observed *census.Census, validator census.Validator, stopped roster.Ordinals) bool {
 	_, reported := observed.Mesh[validator.Ordinal]
 	signs := !restartCostsNoPower(observed, validator) && !validator.HasMovedKey() && observed.OutageWouldCostSignatures(validator)
-	return !reported && observed.MayHavePod(validator) &&
+	return !reported && observed.MightHavePod(validator) &&
 		(signs || stopped.Has(validator.Ordinal) && validator.Node != nil)
 }
 
@@ -132,7 +132,7 @@ func connectedWithout(observed *census.Census, stopped roster.Ordinals) connecte
 // batch, it checks the present state. It returns true if the peer lists were not read. They are left unread only for
 // the preview of a plan, and the check is repeated before the restart.
 func staysConnected(observed *census.Census, batch ...census.Validator) bool {
-	return observed.Mesh == nil || connectedWithout(observed, ordinalsOf(batch)).HasQuorum() || control.Disabled("restart-connectivity")
+	return observed.Mesh == nil || connectedWithout(observed, ordinalsOf(batch)).HasQuorum() || guardswitch.DisabledByTest("restart-connectivity")
 }
 
 // mayRestartNonSigning is the connectivity check for validators that do not sign. It allows a restart that leaves a
@@ -141,11 +141,11 @@ func staysConnected(observed *census.Census, batch ...census.Validator) bool {
 // only if it separates no nodes.
 func mayRestartNonSigning(observed *census.Census, batch ...census.Validator) bool {
 	return staysConnected(observed, batch...) ||
-		!staysConnected(observed) && (observed.IsHalted() || !maySeparate(observed, batch))
+		!staysConnected(observed) && (observed.IsHalted() || !couldSeparateNodes(observed, batch))
 }
 
-// maySeparate reports whether stopping a batch could separate other nodes from each other.
-func maySeparate(observed *census.Census, batch []census.Validator) bool {
+// couldSeparateNodes reports whether stopping a batch could separate other nodes from each other.
+func couldSeparateNodes(observed *census.Census, batch []census.Validator) bool {
 	stopped := ordinalsOf(batch)
 	known := knownMesh(observed, stopped)
 	return splitsMesh(known, mesh.OutsideConnected, stopped) || slices.ContainsFunc(batch, func(validator census.Validator) bool {
@@ -206,7 +206,7 @@ func moveLeafToFront(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, s
 		return signing
 	}
 	for i, validator := range signing {
-		if alone := signing[i : i+1]; !maySeparate(observed, alone) && maxStoppable(vnet, observed, alone) > 0 {
+		if alone := signing[i : i+1]; !couldSeparateNodes(observed, alone) && maxStoppable(vnet, observed, alone) > 0 {
 			return slices.Concat([]census.Validator{validator}, signing[:i], signing[i+1:])
 		}
 	}
@@ -282,7 +282,7 @@ func CheckNoSoleRelay(observed *census.Census, nodes roster.Ordinals) error {
 		}
 		switch err := disconnectError(observed, *validator); {
 		case errors.As(err, new(*DependentsError)):
-			if staysConnected(observed) || maySeparate(observed, []census.Validator{*validator}) {
+			if staysConnected(observed) || couldSeparateNodes(observed, []census.Validator{*validator}) {
 				return err
 			}
 		case !errors.Is(err, errOnlyGateway): // some peers are unknown, so a sole relay cannot be ruled out
@@ -298,7 +298,7 @@ func CheckNoSoleRelay(observed *census.Census, nodes roster.Ordinals) error {
 // CheckRemovalConnectivity returns an error if a signing validator reaches the others only through the leaving nodes.
 // Those nodes stop permanently, so that validator would stay disconnected until it is jailed.
 func CheckRemovalConnectivity(observed *census.Census, leaving roster.Ordinals) error {
-	if observed.Mesh == nil || control.Disabled("removal-connectivity") {
+	if observed.Mesh == nil || guardswitch.DisabledByTest("removal-connectivity") {
 		return nil
 	}
 	before := strongestGroup(observed, mesh.OutsideConnected, nil)
@@ -341,7 +341,7 @@ func groupAfterRemoval(observed *census.Census, leaving roster.Ordinals) (after 
 		return reported || !workload.IsReady(observed.NodeStates.ByOrdinal[ordinal].Pod)
 	})
 	known := *observed
-	if len(unreported) > 0 && !control.Disabled("unreported-relay") {
+	if len(unreported) > 0 && !guardswitch.DisabledByTest("unreported-relay") {
 		known.Mesh = observed.Mesh.WithoutOutsidePeers()
 	}
 	return strongestGroup(&known, mesh.OutsideConnected, leaving), unreported
@@ -369,10 +369,10 @@ func NextRestartToReconnect(vnet *v1alpha1.ValidatorNetwork, observed *census.Ce
 
 // IsolatedGroups returns the groups of nodes that cannot be contributing to blocks: a group has no peer outside itself,
 // and too little power to commit blocks alone. power has the validators' voting power by ordinal.
-func IsolatedGroups(order roster.Layout, connections mesh.Mesh, power map[int]int64, total int64) (groups []roster.Ordinals) {
+func IsolatedGroups(layout roster.Layout, connections mesh.Mesh, power map[int]int64, total int64) (groups []roster.Ordinals) {
 	for _, group := range connections.AssumingAllSynced().ConnectedGroups(mesh.OutsideConnected) {
 		groupPower := quorum.Power{Total: total}
-		for _, ordinal := range order.ValidatorsOf(group.Ordinals) {
+		for _, ordinal := range layout.ValidatorsOf(group.Ordinals) {
 			groupPower.Live += power[ordinal]
 		}
 		if !group.HasOutsidePeer && !groupPower.HasQuorum() {

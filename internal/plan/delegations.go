@@ -6,8 +6,8 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -30,7 +30,7 @@ func LeavingWithDelegators(observed *census.Census, desired roster.Ordinals) []c
 // CheckDelegationsProtected returns an error if spec.safety.protectDelegations is set, and scaling to the desired
 // validators would remove a validator. If confirmed is true, the user has accepted that, and the result is nil.
 func CheckDelegationsProtected(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, desired roster.Ordinals, confirmed bool) error {
-	if !vnet.Spec.Safety.ProtectDelegations || confirmed || control.Disabled("protect-delegations") {
+	if !vnet.Spec.Safety.ProtectDelegations || confirmed || guardswitch.DisabledByTest("protect-delegations") {
 		return nil
 	}
 	var displayNames []string

@@ -43,14 +43,14 @@ func NewDeparture(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, leav
 // set's power at that point, and joined has the new validators' powers. Validators of this network that are already
 // entering the set are assumed to have entered it.
 func (d Departure) afterJoining(power quorum.Power, joined []int64) Departure {
-	entering := slices.DeleteFunc(SettlingValidators(d.observed), func(validator census.Validator) bool { return validator.SetEntry != nil })
+	entering := slices.DeleteFunc(EnteringOrLeavingValidators(d.observed), func(validator census.Validator) bool { return validator.SetEntry != nil })
 	d.power, d.remainingPowers, d.successors = power, append(joined, d.remainingPowers...), withoutValidators(d.successors, entering)
 	return d
 }
 
 // NextBatchSize returns how many validators, counted from the start of d.leaving, can be unstaked safely now.
 func (d Departure) NextBatchSize() int {
-	return d.power.UnstakeBatchSize(Powers(d.observed, d.leaving), d.remainingPowers, powersOf(d.successors), d.faultBudget)
+	return d.power.UnstakeBatchSize(Powers(d.observed, d.leaving), d.remainingPowers, memberPowers(d.successors), d.faultBudget)
 }
 
 // After returns the remaining Departure once the first count validators have left. The waiting validators that take
@@ -59,7 +59,7 @@ func (d Departure) After(count int) Departure {
 	leavingPowers := Powers(d.observed, d.leaving[:count])
 	d.successors = withoutValidators(d.successors, d.leaving[:count])
 	admitted := min(quorum.OccupiedSlots(leavingPowers), len(d.successors))
-	d.power = d.power.Replace(quorum.Sum(leavingPowers), sumPowers(powersOf(d.successors[:admitted])))
+	d.power = d.power.Replace(quorum.Sum(leavingPowers), sumPowers(memberPowers(d.successors[:admitted])))
 	d.leaving, d.successors = d.leaving[count:], d.successors[admitted:]
 	return d
 }
@@ -84,7 +84,7 @@ func (d Departure) RefusalError() error {
 	}
 	if validator.SetEntry != nil && len(d.successors) > 0 {
 		next := d.successors[0]
-		condition = fmt.Sprintf("waiting validator %s (power %d) would take its place and may not sign; %s", d.title(next), next.Power, condition)
+		condition = fmt.Sprintf("waiting validator %s (power %d) would take its place and may not sign; %s", d.successorName(next), next.Power, condition)
 		advice = remedy.New("%s; or %s, so that the waiting validator enters first",
 			advice, remedy.RaiseMaxValidators.WithText("raise the staking parameter max_validators"))
 	}
@@ -93,8 +93,8 @@ func (d Departure) RefusalError() error {
 		action, power.Total, power.Live, condition, d.After(1).power.Total, nonSigningNames(observed)).WithAdvice("%s", advice)
 }
 
-// title returns the name of a waiting validator for a message.
-func (d Departure) title(m chain.SetMember) string {
+// successorName returns the name of a waiting validator for a message.
+func (d Departure) successorName(m chain.SetMember) string {
 	if i := slices.IndexFunc(d.observed.Validators, func(validator census.Validator) bool { return validator.Identity.Address == m.Address }); i >= 0 {
 		return d.observed.DisplayName(d.observed.Validators[i].Ordinal)
 	}
@@ -107,7 +107,7 @@ func withoutValidators(members []chain.SetMember, validators []census.Validator)
 	})
 }
 
-func powersOf(members []chain.SetMember) (powers []int64) {
+func memberPowers(members []chain.SetMember) (powers []int64) {
 	for _, m := range members {
 		powers = append(powers, m.Power)
 	}

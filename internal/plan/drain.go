@@ -69,14 +69,14 @@ func DrainBlocker(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, late
 		}
 		members = members[:min(len(members), allowed)]
 		for _, validator := range members {
-			if !observed.Power.MayStop(validator.Power()) {
+			if !observed.Power.KeepsQuorumIfStopped(validator.Power()) {
 				return fmt.Sprintf("the chain would halt without %s", observed.DisplayName(validator.Ordinal))
 			}
 			lostPower += validator.Power()
 		}
 	}
 	switch {
-	case lostPower == 0 || observed.Power.MayStop(lostPower):
+	case lostPower == 0 || observed.Power.KeepsQuorumIfStopped(lostPower):
 		return connectivityBlocker(observed, evictionCandidates)
 	case len(open) == 1:
 		return "the budget allows more concurrent evictions than the chain can tolerate: set its maxUnavailable to 1"

@@ -7,8 +7,8 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/census/mesh"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -55,21 +55,21 @@ func nextFollower(
 	for _, isWorking := range []bool{false, true} {
 		for _, follower := range candidates {
 			if observed.IsReadyAndSynced(follower) == isWorking &&
-				(len(ValidatorsDependingOn(observed, follower)) == 0 && mayRestartNonSigning(observed, follower) || control.Disabled("last-sentry")) {
+				(len(ValidatorsDependingOn(observed, follower)) == 0 && mayRestartNonSigning(observed, follower) || guardswitch.DisabledByTest("last-sentry")) {
 				return []census.Validator{follower}, "", nil
 			}
 		}
 	}
-	waitFor, refusal = checkLastSentry(vnet, observed, candidates[0])
+	waitFor, refusal = checkSoleRelayFollower(vnet, observed, candidates[0])
 	if waitFor != "" || refusal != nil {
 		return nil, waitFor, refusal
 	}
 	return candidates[:1], "", nil
 }
 
-// checkLastSentry checks the restart of a follower that is the only connection of some validators. It applies the
+// checkSoleRelayFollower checks the restart of a follower that is the only connection of some validators. It applies the
 // rules for restarting those validators, because they will miss blocks too.
-func checkLastSentry(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, sentry census.Validator) (waitFor string, refusal error) {
+func checkSoleRelayFollower(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, sentry census.Validator) (waitFor string, refusal error) {
 	for _, other := range observed.Followers() {
 		if other.Ordinal != sentry.Ordinal && observed.IsReadyAndSynced(other) && observed.TakenAt.Sub(workload.StartedAt(other.Pod)) < redialTime {
 			return "the validators to connect to " + observed.DisplayName(other.Ordinal), nil
@@ -146,16 +146,16 @@ func meshWithoutUnreachableSentries(observed *census.Census) mesh.Mesh {
 
 // WithCurrentOrdinals returns a copy of a recorded rolling restart with the followers' current ordinals. Those ordinals
 // change when spec.workload.followers is edited, so the followers are looked up by name. r may be nil.
-func (r *RollingRestart) WithCurrentOrdinals(order roster.Layout) *RollingRestart {
+func (r *RollingRestart) WithCurrentOrdinals(layout roster.Layout) *RollingRestart {
 	if r == nil {
 		return nil
 	}
 	updated := *r
 	updated.Ordinals = slices.Clone(roster.WithoutFollowers(r.Ordinals))
-	for _, ordinal := range order.Followers() {
+	for _, ordinal := range layout.Followers() {
 		// If the plan was too long for the status, it was recorded without the names. In that case, use the recorded
 		// ordinals.
-		if slices.Contains(r.Followers, order.Name(ordinal)) || len(r.Followers) == 0 && r.Ordinals.Has(ordinal) {
+		if slices.Contains(r.Followers, layout.Name(ordinal)) || len(r.Followers) == 0 && r.Ordinals.Has(ordinal) {
 			updated.Ordinals = append(updated.Ordinals, ordinal)
 		}
 	}

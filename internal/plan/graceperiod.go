@@ -6,7 +6,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
-	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
 
@@ -53,7 +53,7 @@ func NeedsFullGracePeriod(vnet *v1alpha1.ValidatorNetwork, pod *corev1.Pod) bool
 func RestartGracePeriod(vnet *v1alpha1.ValidatorNetwork, pod *corev1.Pod, untilJail time.Duration) time.Duration {
 	specified := PodGracePeriod(pod)
 	switch {
-	case control.Disabled("restart-grace"):
+	case guardswitch.DisabledByTest("restart-grace"):
 		return 0
 	case NeedsFullGracePeriod(vnet, pod):
 		return specified

@@ -9,8 +9,8 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
@@ -73,7 +73,7 @@ func (h HaltHeightChange) Empty() bool { return len(h.TemplatesToEdit)+len(h.Pod
 // IsRemoval reports whether the change removes a halt height. Without the removal, nodes would stop at a height at
 // which no upgrade takes place.
 func (h HaltHeightChange) IsRemoval() bool {
-	return h.Height == 0 && !h.Empty() && !control.Disabled("halt-height-removal")
+	return h.Height == 0 && !h.Empty() && !guardswitch.DisabledByTest("halt-height-removal")
 }
 
 // IsUrgent reports whether the change must proceed even if another node's restart has failed and waits for a user. A

@@ -136,14 +136,14 @@ func CheckIncomingHandoverDowntime(vnet *v1alpha1.ValidatorNetwork, observed *ce
 
 // MakeIncomingHandover plans the receiving side of a handover between networks. The node first runs without the key,
 // and gets the key once the other network has stopped signing with it.
-func MakeIncomingHandover(order roster.Layout, handover KeyHandover, id chain.Identity, desired, running int) *Plan {
+func MakeIncomingHandover(layout roster.Layout, handover KeyHandover, id chain.Identity, desired, running int) *Plan {
 	action := "none: runs without the key"
 	if handover.MinSigningHeight > 0 {
 		action = "new signer"
 	}
 	return &Plan{
 		Operation: operation.Handover, DesiredCount: desired, Replicas: running, Handover: &handover,
-		Changes: []Change{{Ordinal: handover.Ordinal, Pod: order.Name(handover.Ordinal), Address: id.Address,
+		Changes: []Change{{Ordinal: handover.Ordinal, Pod: layout.Name(handover.Ordinal), Address: id.Address,
 			State: string(chain.Moved), Action: action}},
 	}
 }

@@ -53,7 +53,7 @@ func TestAStakeThatAnotherNetworkHasIsLeftAlone(t *testing.T) {
 	f := running(4).add(4, chain.Moved)
 	require.Empty(t, plan.JoiningValidators(f.Census, first(t, 5)))
 	require.Empty(t, plan.LeavingValidators(f.Census, first(t, 4)))
-	require.Empty(t, plan.SettlingValidators(f.Census))
+	require.Empty(t, plan.EnteringOrLeavingValidators(f.Census))
 }
 
 func TestTheDestinationSignsOnlyWithAMinimumHeight(t *testing.T) {

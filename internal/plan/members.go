@@ -6,8 +6,8 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
@@ -33,25 +33,25 @@ func StakedValidators(observed *census.Census) (ordinals roster.Ordinals) {
 // unstaked validator in the network's order. For example, if only validators 0 and 2 have a stake, a count of 2 selects
 // 0 and 1. Applying that count would stake 1 and unstake 2.
 func CheckOrderMatchesChain(observed *census.Census) *fault.Error {
-	order, staked := observed.NodeStates.Layout, StakedValidators(observed)
-	if order.HasMembers() || len(staked) == 0 || control.Disabled("order-matches-chain") {
+	layout, staked := observed.NodeStates.Layout, StakedValidators(observed)
+	if layout.HasMembers() || len(staked) == 0 || guardswitch.DisabledByTest("order-matches-chain") {
 		return nil
 	}
 	lastStaked := staked[len(staked)-1]
-	beforeLastStaked := order.ListedValidators().Union(observed.NodeStates.ExpectedValidators()).LowerThan(lastStaked)
+	beforeLastStaked := layout.ListedValidators().Union(observed.NodeStates.ExpectedValidators()).LowerThan(lastStaked)
 	unstaked := slices.DeleteFunc(beforeLastStaked.Without(staked), func(ordinal int) bool {
 		validator := observed.Get(ordinal)
-		return order.IsRetired(ordinal) || validator != nil && validator.StakingRecord.Status == chain.Tombstoned
+		return layout.IsRetired(ordinal) || validator != nil && validator.StakingRecord.Status == chain.Tombstoned
 	})
 	if len(unstaked) == 0 {
 		return nil
 	}
-	names := strings.Join(order.Names(unstaked), ", ")
+	names := strings.Join(layout.Names(unstaked), ", ")
 	err := fault.New(fault.Refused, "the order of the validators contradicts the chain: %s has a stake but follows %s, without a stake",
-		order.Name(lastStaked), names)
+		layout.Name(lastStaked), names)
 	advice := "add " + names + " to spec.retired and set the count to"
-	if order.HasNamedValidators() {
-		advice = "move " + names + " after " + order.Name(lastStaked) + " in spec.workload.names and set the count to"
+	if layout.HasNamedValidators() {
+		advice = "move " + names + " after " + layout.Name(lastStaked) + " in spec.workload.names and set the count to"
 	}
 	return err.WithAdvice("%s %d; or stake all of them with: %s", advice, len(staked), remedy.Scale(len(staked)+len(unstaked)))
 }
@@ -59,18 +59,18 @@ func CheckOrderMatchesChain(observed *census.Census) *fault.Error {
 // CheckFirstPlan returns an error if a network's first operation, before status.members is recorded, would move a
 // validator's stake by accident. countIsExplicit is true if the user gave the count as a parameter. If the operation
 // removes validators by name, the given layout must already mark them as retired.
-func CheckFirstPlan(observed *census.Census, order roster.Layout, desired roster.Ordinals, countIsExplicit bool) error {
-	if order.HasMembers() {
+func CheckFirstPlan(observed *census.Census, layout roster.Layout, desired roster.Ordinals, countIsExplicit bool) error {
+	if layout.HasMembers() {
 		return nil
 	}
 	staked := StakedValidators(observed)
-	toUnstake := slices.DeleteFunc(staked.Without(desired), order.IsRetired)
+	toUnstake := slices.DeleteFunc(staked.Without(desired), layout.IsRetired)
 	if err := CheckOrderMatchesChain(observed); err != nil && (!countIsExplicit || len(toUnstake) > 0) {
 		return err
 	}
-	if !countIsExplicit && len(toUnstake) > 0 && slices.ContainsFunc(staked, order.IsRetired) {
+	if !countIsExplicit && len(toUnstake) > 0 && slices.ContainsFunc(staked, layout.IsRetired) {
 		return fault.New(fault.Refused, "this run would also unstake %s: %d validators have a stake, more than the network's count",
-			strings.Join(order.Names(toUnstake), ", "), len(staked)).
+			strings.Join(layout.Names(toUnstake), ", "), len(staked)).
 			WithAdvice("accept the current validators first with: %s", remedy.Scale(len(staked)))
 	}
 	return nil

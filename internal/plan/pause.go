@@ -65,15 +65,15 @@ func isNeededForQuorum(p quorum.Power, validator census.Validator) bool {
 
 // pauseError is the cause of a refusal that the user can override with --allow-pause.
 type pauseError struct {
-	ordinal int
-	title   string
+	ordinal     int
+	displayName string
 }
 
 func (e *pauseError) Error() string {
 	if roster.IsFollower(e.ordinal) {
-		return "the validators reach a quorum only through " + e.title
+		return "the validators reach a quorum only through " + e.displayName
 	}
-	return e.title + " has a third of the voting power or more"
+	return e.displayName + " has a third of the voting power or more"
 }
 
 // pauseRefusal returns the error for a restart that would pause the chain. The caller adds the advice, because only some

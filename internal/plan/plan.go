@@ -18,8 +18,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -142,9 +142,9 @@ func LeavingValidators(observed *census.Census, desired roster.Ordinals) []censu
 	return append(waiting, others...)
 }
 
-// SettlingValidators returns the validators that are about to enter or leave the set: bonded but not in it yet, or
+// EnteringOrLeavingValidators returns the validators that are about to enter or leave the set: bonded but not in it yet, or
 // unstaked or jailed but still in it. A new change must wait for them.
-func SettlingValidators(observed *census.Census) (settling []census.Validator) {
+func EnteringOrLeavingValidators(observed *census.Census) (settling []census.Validator) {
 	for _, validator := range observed.Validators {
 		switch {
 		case validator.SetEntry == nil && validator.StakingRecord.Status == chain.Bonded,
@@ -195,18 +195,18 @@ func FaultBudget(s v1alpha1.SafetySpec) int {
 // HasUnstakedReplacement reports whether one validator is being replaced with another, and the successor has no stake
 // yet. That is the case if a removed validator still has its stake, and a validator that should join has none.
 func HasUnstakedReplacement(observed *census.Census, desired roster.Ordinals) bool {
-	order, members := observed.NodeStates.Layout, observed.NodeStates.Layout.Members()
+	layout, members := observed.NodeStates.Layout, observed.NodeStates.Layout.Members()
 	isRemovedWithStake := func(validator census.Validator) bool {
-		removed := order.IsRetired(validator.Ordinal) || order.HasMembers() && !members.Has(validator.Ordinal)
+		removed := layout.IsRetired(validator.Ordinal) || layout.HasMembers() && !members.Has(validator.Ordinal)
 		return (validator.SetEntry != nil || validator.IsStaked()) && removed
 	}
 	// A successor does not count if it is jailed, or waits for a place in the full set. It already has its stake, and a
 	// scale-up may be unable to bring it into the set.
 	needsStake := func(validator census.Validator) bool {
-		return !validator.IsStaked() && (validator.StakingRecord.Status == chain.Unstaked || !control.Disabled("unbonding-successor"))
+		return !validator.IsStaked() && (validator.StakingRecord.Status == chain.Unstaked || !guardswitch.DisabledByTest("unbonding-successor"))
 	}
 	return slices.ContainsFunc(observed.Validators, isRemovedWithStake) &&
-		slices.ContainsFunc(JoiningValidators(observed, desired), needsStake) && !control.Disabled("replacement-first")
+		slices.ContainsFunc(JoiningValidators(observed, desired), needsStake) && !guardswitch.DisabledByTest("replacement-first")
 }
 
 // CheckReplacementsStaked returns an error if a removal would also unstake a validator whose replacement has no stake
@@ -311,18 +311,18 @@ func requireStakedAreListed(observed *census.Census) error {
 
 // addPodChanges describes which pods start and stop, and which pods keep running without a stake.
 func (p *Plan) addPodChanges(observed *census.Census, desired roster.Ordinals) {
-	order, expected, after := observed.NodeStates.Layout, observed.NodeStates.ExpectedValidators(), observed.NodeStates.ValidatorsAfterScaling(desired)
+	layout, expected, after := observed.NodeStates.Layout, observed.NodeStates.ExpectedValidators(), observed.NodeStates.ValidatorsAfterScaling(desired)
 	for _, ordinal := range after.Without(expected) {
-		p.PodsToStart = append(p.PodsToStart, order.Name(ordinal))
+		p.PodsToStart = append(p.PodsToStart, layout.Name(ordinal))
 	}
 	if !operation.Get(p.Operation).OnlyStakes() { // an operation that only stakes stops no pod
 		for _, ordinal := range expected.Without(after) {
-			p.PodsToStop = append(p.PodsToStop, order.Name(ordinal))
+			p.PodsToStop = append(p.PodsToStop, layout.Name(ordinal))
 		}
 	}
 	if observed.NodeStates.SharedStatefulSet != nil {
 		for _, ordinal := range after.Without(desired) {
-			p.IdlePods = append(p.IdlePods, order.Name(ordinal))
+			p.IdlePods = append(p.IdlePods, layout.Name(ordinal))
 		}
 	}
 	for _, ordinal := range desired {

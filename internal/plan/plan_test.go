@@ -408,11 +408,11 @@ func TestSettlingNamesThoseWhosePlaceIsAboutToChange(t *testing.T) {
 	f := running(4).add(4, chain.Bonded).add(5, chain.Unstaked).add(6, chain.Unstaking).in(6, power).
 		add(7, chain.Jailed).in(7, power).add(8, chain.Jailed).add(9, chain.Waiting)
 	var got []int
-	for _, v := range plan.SettlingValidators(f.Census) {
+	for _, v := range plan.EnteringOrLeavingValidators(f.Census) {
 		got = append(got, v.Ordinal)
 	}
 	require.Equal(t, []int{4, 6, 7}, got)
-	require.Empty(t, plan.SettlingValidators(running(4).Census))
+	require.Empty(t, plan.EnteringOrLeavingValidators(running(4).Census))
 }
 
 func TestBudgetIsOneUnlessGiven(t *testing.T) {

@@ -11,9 +11,9 @@ import (
 // It uses the powers that are recorded in status.roster, so it works when the chain cannot be queried. If no power is
 // recorded, the nodes count equally.
 func HaveThirdOfPower(vnet *v1alpha1.ValidatorNetwork, subset, all roster.Ordinals) bool {
-	order := roster.LayoutOf(vnet)
+	layout := roster.LayoutOf(vnet)
 	powerOf := func(nodes roster.Ordinals) (power int64) {
-		for _, ordinal := range order.ValidatorsOf(nodes) {
+		for _, ordinal := range layout.ValidatorsOf(nodes) {
 			if entry := network.RosterEntryOf(vnet, ordinal); entry != nil && WasInConsensusSet(*entry) {
 				power += entry.Power
 			}

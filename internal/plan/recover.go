@@ -142,10 +142,10 @@ func CheckQuorumHasPods(vnet *v1alpha1.ValidatorNetwork, states *workload.NodeSt
 
 // scaleUpCommands returns the kubectl commands that start the given nodes. Workloads of the same kind that need the same
 // replica count share a command.
-func scaleUpCommands(order roster.Layout, nodes roster.Ordinals) (commands remedy.Advice) {
+func scaleUpCommands(layout roster.Layout, nodes roster.Ordinals) (commands remedy.Advice) {
 	replicas := map[roster.Workload]int32{}
 	for _, ordinal := range nodes {
-		replicas[order.Workload(ordinal)] = max(replicas[order.Workload(ordinal)], order.NodeSpec(ordinal).Replica+1)
+		replicas[layout.Workload(ordinal)] = max(replicas[layout.Workload(ordinal)], layout.NodeSpec(ordinal).Replica+1)
 	}
 	for workloads := slices.SortedFunc(maps.Keys(replicas), roster.Workload.Compare); len(workloads) > 0; {
 		first, names := workloads[0], []string{}
@@ -153,7 +153,7 @@ func scaleUpCommands(order roster.Layout, nodes roster.Ordinals) (commands remed
 			names = append(names, workloads[0].Name)
 		}
 		scale := remedy.Kubectl("scale %s %s --replicas=%d",
-			first.Resource(), strings.Join(names, " "), replicas[first]).InNamespace(order.Namespace())
+			first.Resource(), strings.Join(names, " "), replicas[first]).InNamespace(layout.Namespace())
 		commands = remedy.Join("; ", commands, scale.Advice())
 	}
 	return commands

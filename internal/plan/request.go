@@ -39,8 +39,8 @@ const MaxRecordedBytes = 8192
 
 // SubjectOrdinal returns the ordinal of the single validator that a key rotation, handover or resync changes. It
 // resolves the recorded name first, because an edit of spec.workload.names changes ordinals.
-func (p *Plan) SubjectOrdinal(order roster.Layout) int {
-	if ordinal, ok := order.Ordinal(p.Changes[0].Pod); ok {
+func (p *Plan) SubjectOrdinal(layout roster.Layout) int {
+	if ordinal, ok := layout.Ordinal(p.Changes[0].Pod); ok {
 		return ordinal
 	}
 	return p.Changes[0].Ordinal

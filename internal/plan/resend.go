@@ -33,7 +33,7 @@ func CheckResend(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, kind 
 	// The transactions stake or unjail validators. A validator that is about to enter the set raises the total power,
 	// but is not assumed to sign.
 	after := observed.Power
-	for _, validator := range SettlingValidators(observed) {
+	for _, validator := range EnteringOrLeavingValidators(observed) {
 		if validator.SetEntry == nil {
 			after.Total += cmp.Or(validator.StakingRecord.Power, stakePower)
 		}
@@ -44,7 +44,7 @@ func CheckResend(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, kind 
 				WithAdvice("find the cause with: %s", remedy.Status())
 		}
 		power := JoinPower(validator, stakePower)
-		if !after.MayStake(power) {
+		if !after.IsSafeToStake(power) {
 			return UnsafeStakeError(after, power, validator.Ordinal, observed)
 		}
 		after.Total += power

@@ -11,8 +11,8 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
@@ -56,7 +56,7 @@ func CheckResync(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, valid
 	case validator.StakingRecord.Status == chain.Tombstoned:
 		return fault.New(fault.Refused, "%s is tombstoned: its key can never sign again", displayName).
 			WithAdvice("run: %s", remedy.Replace(observed.NodeStates.Layout.Name(validator.Ordinal)))
-	case control.Disabled("resync-quorum"):
+	case guardswitch.DisabledByTest("resync-quorum"):
 		return nil
 	case observed.IsHalted() && workload.IsReady(validator.Pod) && validator.Divergence == "":
 		return fault.New(fault.Refused, "the chain is halted at height %d, and may need %s, whose node shows no fault", observed.Height, displayName).
@@ -102,7 +102,7 @@ func DataMayBeIntact(observed *census.Census, validator census.Validator) bool {
 	notSigningDespitePeers := validator.Node != nil && validator.Node.Peers > 0
 	showsNoFault := validator.Divergence == "" && !crashes && !notSigningDespitePeers
 	return validator.SetEntry != nil && !observed.IsHalted() && showsNoFault &&
-		!control.Disabled("resync-of-unknown-data")
+		!guardswitch.DisabledByTest("resync-of-unknown-data")
 }
 
 // CheckResyncPause handles the resync of a validator that the quorum needs, so that the chain pauses (produces no

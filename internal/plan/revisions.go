@@ -6,8 +6,8 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
@@ -31,7 +31,7 @@ func CheckRevision(vnet *v1alpha1.ValidatorNetwork, states *workload.NodeStates,
 			displayName, revision, states.Layout.Workload(ordinal)).
 			WithAdvice("%s, or deploy it first: %s", remedy.FixTemplate.WithText("revert the pod template"), remedy.Roll(states.Layout.Name(ordinal)))
 	}
-	if control.Disabled("upgrade-revisions") {
+	if guardswitch.DisabledByTest("upgrade-revisions") {
 		return nil
 	}
 	if upgrade := rollout.UpgradeThatOutdatesPod(vnet, state); upgrade != nil {
@@ -64,7 +64,7 @@ func CheckTemplateAtHeight(vnet *v1alpha1.ValidatorNetwork, states *workload.Nod
 				remedy.UseCurrentImage.WithText("put the upgraded image into the manifest"), states.Layout.Workload(ordinal), remedy.RunCommandAgain)
 	}
 	for _, entry := range rollout.FutureUpgrades(vnet) {
-		templateIsForUpgrade := entry.Image == "" && entry.Name == planned.Name && !state.MayRunCosmovisor()
+		templateIsForUpgrade := entry.Image == "" && entry.Name == planned.Name && !state.MightRunCosmovisor()
 		if templateIsForUpgrade || entry.Image == state.TemplateImage && entry.Image != workload.NodeContainer(state.Pod).Image {
 			return fault.New(fault.Refused, "the pod template of %s, with image %s, belongs to upgrade %q and cannot run before its height",
 				displayName, state.TemplateImage, entry.Name).
@@ -80,7 +80,7 @@ func CheckTemplateAtHeight(vnet *v1alpha1.ValidatorNetwork, states *workload.Nod
 // given nodes would get next. It is for operations that could not roll the template back. consequence completes the
 // error message.
 func CheckTemplateNotFailed(planner *rollout.Planner, nodes roster.Ordinals, consequence string) error {
-	if !planner.HasFailedTemplate(nodes...) || control.Disabled("recover-failed-template") {
+	if !planner.HasFailedTemplate(nodes...) || guardswitch.DisabledByTest("recover-failed-template") {
 		return nil
 	}
 	return fault.New(fault.Refused, "a validator did not sign with the current pod template, and %s", consequence).
@@ -88,13 +88,13 @@ func CheckTemplateNotFailed(planner *rollout.Planner, nodes roster.Ordinals, con
 }
 
 // PendingUpgradeAdvice returns the advice for a validator that still runs the binary from before an upgrade.
-func PendingUpgradeAdvice(vnet *v1alpha1.ValidatorNetwork, order roster.Layout, ordinal int) remedy.Advice {
+func PendingUpgradeAdvice(vnet *v1alpha1.ValidatorNetwork, layout roster.Layout, ordinal int) remedy.Advice {
 	switch entry := network.RosterEntryOf(vnet, ordinal); {
 	case entry == nil || chain.Status(entry.State) != chain.Moved:
 		return remedy.New("%s; if the node cannot reach that height, run %s, and otherwise: %s",
-			remedy.FixNode.WithText("check its node's log"), remedy.Resync(order.Name(ordinal)), remedy.Upgrade())
+			remedy.FixNode.WithText("check its node's log"), remedy.Resync(layout.Name(ordinal)), remedy.Upgrade())
 	case entry.RemoteSigner:
-		return remedy.New("its key has moved, so its node may never reach that height; run: %s", remedy.Remove(order.Name(ordinal)))
+		return remedy.New("its key has moved, so its node may never reach that height; run: %s", remedy.Remove(layout.Name(ordinal)))
 	}
 	return remedy.New("its handover can continue only after the upgrade, so %s, and run: %s",
 		remedy.UseTemporaryKey.WithText("restore the temporary key in its Secret"), remedy.Upgrade())
@@ -112,7 +112,7 @@ func CheckPodTemplateBeforeStake(vnet *v1alpha1.ValidatorNetwork, observed *cens
 	// an undeployed template that is recorded as failed.
 	stillFailed := func(other census.Validator) bool {
 		return other.SetEntry != nil && rollout.NewPlanner(vnet, observed.NodeStates).HasFailedTemplate(other.Ordinal) &&
-			!control.Disabled("failed-template-of-a-spare")
+			!guardswitch.DisabledByTest("failed-template-of-a-spare")
 	}
 	knownToWork := slices.ContainsFunc(observed.Validators, signsWithIt) ||
 		observed.NodeStates.SharedStatefulSet == nil && !slices.ContainsFunc(observed.Validators, stillFailed)

@@ -11,8 +11,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
@@ -102,7 +102,7 @@ func NodesToUpdate(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, des
 		state := observed.NodeStates.ByOrdinal[validator.Ordinal]
 		if state.ExpectsPod &&
 			(observed.NodeStates.SharesSetWithValidators(validator.Ordinal) && rollout.UpgradeThatOutdatesPod(vnet, state) == nil || validator.IsStaked()) &&
-			!control.Disabled("roll-idle-pods") {
+			!guardswitch.DisabledByTest("roll-idle-pods") {
 			others = append(others, validator.Ordinal)
 		}
 	}
@@ -189,19 +189,19 @@ func nextValidators(
 		case restartCostsNoPower(observed, validator) && remaining.Has(validator.Ordinal):
 			outsideSet = append(outsideSet, validator)
 		case validator.SetEntry == nil && validator.StakingRecord.Status == chain.Bonded &&
-			!validator.StakingRecord.Foreign && !control.Disabled("joining-member"):
+			!validator.StakingRecord.Foreign && !guardswitch.DisabledByTest("joining-member"):
 			unavailable = append(unavailable, validator) // it enters the set within two blocks, and may not sign yet
 		case validator.SetEntry == nil:
 		case !observed.CountsAsLive(validator.Identity.Address) && remaining.Has(validator.Ordinal):
 			notSigning = append(notSigning, validator)
-		case !isDependable(observed, validator) && !control.Disabled("restart-quorum"):
+		case !isDependable(observed, validator) && !guardswitch.DisabledByTest("restart-quorum"):
 			unavailable = append(unavailable, validator)
 		case remaining.Has(validator.Ordinal):
 			signing = append(signing, validator)
 		}
 	}
 	switch {
-	case len(notSigning) > 0 && len(notSigning)+len(unavailable) > 1 && mayAlreadySign(observed, notSigning[0]):
+	case len(notSigning) > 0 && len(notSigning)+len(unavailable) > 1 && isPossiblySigning(observed, notSigning[0]):
 		return nil, observed.DisplayName(notSigning[0].Ordinal) + " to sign: its pod has just started or signed, and the chain may depend on it", nil
 	case len(notSigning) > 0:
 		return nonSigningBatch(observed, notSigning, 1 /* maxSize */)
@@ -260,10 +260,10 @@ func signingBatch(
 // voteLagBlocks is how many blocks can pass after a pod has become ready, until a commit on the chain shows its vote.
 const voteLagBlocks = 4
 
-// mayAlreadySign reports whether a validator that does not count as signing is possibly signing after all. That can
+// isPossiblySigning reports whether a validator that does not count as signing is possibly signing after all. That can
 // happen shortly after its pod has started or become ready, or after a missed vote, when too few commits have its
 // signature.
-func mayAlreadySign(observed *census.Census, validator census.Validator) bool {
+func isPossiblySigning(observed *census.Census, validator census.Validator) bool {
 	if !workload.IsReady(validator.Pod) {
 		return false
 	}
@@ -274,7 +274,7 @@ func mayAlreadySign(observed *census.Census, validator census.Validator) bool {
 	becameReadyRecently := observed.TakenAt.Sub(workload.ReadyCondition(validator.Pod).LastTransitionTime.Time) < voteLagBlocks*observed.BlockInterval
 	missedAVote := observed.SignedRecently(validator.Identity.Address) && !observed.IsHalted()
 	return (observed.SigningStreak(validator.Identity.Address) > 0 || becameReadyRecently || missedAVote) &&
-		!control.Disabled("returning-member")
+		!guardswitch.DisabledByTest("returning-member")
 }
 
 // isDependable is a stricter form of IsAvailable. While no new block is produced, the last commits still include a
@@ -282,7 +282,7 @@ func mayAlreadySign(observed *census.Census, validator census.Validator) bool {
 // validators.
 func isDependable(observed *census.Census, validator census.Validator) bool {
 	isolated := validator.Node != nil && validator.Node.Peers == 0 &&
-		len(observed.ConsensusSet.Members) > 1 && !control.Disabled("restart-connectivity")
+		len(observed.ConsensusSet.Members) > 1 && !guardswitch.DisabledByTest("restart-connectivity")
 	return IsAvailable(observed, validator) && validator.NodeErr == nil && !isolated &&
 		observed.HasSignedSinceStart(validator.Identity.Address, workload.StartedAt(validator.Pod), 1)
 }

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/rollcall-dev/rollcall/internal/census"
-	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
@@ -24,7 +24,7 @@ func oneNodePerValidator(observed *census.Census, remaining roster.Ordinals) []c
 		switch failingIndex := slices.IndexFunc(toRestart, func(node census.Validator) bool { return !observed.IsReadyAndSynced(node) }); {
 		case len(toRestart) == 0:
 			chosen[i] = observed.WorkingNodeOf(validator)
-		case failingIndex >= 0 && !control.Disabled("failing-node-first"):
+		case failingIndex >= 0 && !guardswitch.DisabledByTest("failing-node-first"):
 			chosen[i] = toRestart[failingIndex]
 		default:
 			chosen[i] = toRestart[0]

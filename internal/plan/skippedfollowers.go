@@ -43,7 +43,7 @@ func FollowerSkipReason(vnet *v1alpha1.ValidatorNetwork, states *workload.NodeSt
 	case state.TemplateImage == "":
 		return cmp.Or(state.NoPodReason, "Rollcall does not edit its workload")
 	case pending != nil && pending.Kind == v1alpha1.TransitionUpgrade: // its upgrade has already begun
-	case image == "" && !state.IsOutdated && !state.MayRunCosmovisor():
+	case image == "" && !state.IsOutdated && !state.MightRunCosmovisor():
 		return "its pod template has no pending change"
 	case image != "" && UsesOtherRepository(states, ordinal, image) && rollout.UpgradeThatOutdates(vnet, "", state.TemplateImage) == nil:
 		return "its image " + state.TemplateImage + " is from another repository than the validators'"

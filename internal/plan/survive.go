@@ -87,7 +87,7 @@ func (m SetChange) IsSubjectToRule() bool {
 	failed := 0 // leaving validators that no longer work; replacing them is a repair
 	for _, validator := range LeavingValidators(observed, m.Desired) {
 		switch {
-		case observed.MayHavePod(validator) && validator.SetEntry != nil && observed.OutageWouldCostSignatures(validator):
+		case observed.MightHavePod(validator) && validator.SetEntry != nil && observed.OutageWouldCostSignatures(validator):
 			if len(members) == 0 || slices.Contains(members, observed.NodeStates.Layout.Name(validator.Ordinal)) {
 				return true
 			}
@@ -106,7 +106,7 @@ func (m SetChange) IsSubjectToRule() bool {
 func (m SetChange) CheckBeforeScheduling() error {
 	needsRepair := func(validator census.Validator) bool {
 		return m.Desired.Has(validator.Ordinal) &&
-			(validator.SetEntry != nil && !m.Census.MayHavePod(validator) ||
+			(validator.SetEntry != nil && !m.Census.MightHavePod(validator) ||
 				validator.SetEntry == nil && m.isReturning(validator))
 	}
 	if !m.IsSubjectToRule() || operation.Get(m.Operation).OnlyStakes() && slices.ContainsFunc(m.Census.Validators, needsRepair) {

@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
@@ -19,7 +19,7 @@ import (
 // now. That is the case if its image is for a future upgrade or from before a past upgrade. It is also the case if a
 // validator has failed to sign with the pod template that would be copied.
 func CheckStartTemplate(vnet *v1alpha1.ValidatorNetwork, states *workload.NodeStates, ordinals roster.Ordinals) error {
-	if states.CopySourceImage == "" || control.Disabled("staged-copy") {
+	if states.CopySourceImage == "" || guardswitch.DisabledByTest("staged-copy") {
 		return nil
 	}
 	nodesOfCopiedSet := slices.DeleteFunc(states.ExpectedValidators(),

@@ -27,9 +27,9 @@ func DescribeRun(op *v1alpha1.Operation) string {
 
 // RetryCommand returns the command that continues a failed operation. It is empty if the recorded plan does not show
 // what was requested, because a guess could restart or remove other validators.
-func RetryCommand(op *v1alpha1.Operation, order roster.Layout) remedy.Command {
+func RetryCommand(op *v1alpha1.Operation, layout roster.Layout) remedy.Command {
 	definition := operation.Get(op.Type)
-	values := retryValues(definition.RetrySource, op, order)
+	values := retryValues(definition.RetrySource, op, layout)
 	if values == nil {
 		return remedy.Command{}
 	}
@@ -53,7 +53,7 @@ func (p *Plan) noRollback() bool {
 
 // retryValues reconstructs a run's parameters from the operation in the status; nil if the status lacks them. source
 // specifies which parameters the operation's command needs.
-func retryValues(source operation.RetrySource, op *v1alpha1.Operation, order roster.Layout) operation.Values {
+func retryValues(source operation.RetrySource, op *v1alpha1.Operation, layout roster.Layout) operation.Values {
 	if source == operation.RetryCount {
 		return operation.Values{operation.ParamValidators: strconv.Itoa(int(op.Validators))}
 	}
@@ -63,7 +63,7 @@ func retryValues(source operation.RetrySource, op *v1alpha1.Operation, order ros
 	}
 	switch source {
 	case operation.RetryRestarted:
-		return p.rollValues(order)
+		return p.rollValues(layout)
 	case operation.RetryImage:
 		values := operation.Values{operation.ParamImage: p.image()}
 		if p.Request != nil && p.Request.HaltHeight > 0 {
@@ -71,14 +71,14 @@ func retryValues(source operation.RetrySource, op *v1alpha1.Operation, order ros
 		}
 		return values
 	case operation.RetryHandover:
-		return p.Handover.retryValues(order)
+		return p.Handover.retryValues(layout)
 	case operation.RetryChanged, operation.RetryUnstaked:
 		var names []string
 		for _, c := range p.Changes {
 			if roster.IsFollower(c.Ordinal) {
 				names = append(names, c.Pod)
 			} else if source == operation.RetryChanged || c.Action == "unstake" {
-				names = append(names, order.Name(c.Ordinal))
+				names = append(names, layout.Name(c.Ordinal))
 			}
 		}
 		if names != nil {
@@ -90,7 +90,7 @@ func retryValues(source operation.RetrySource, op *v1alpha1.Operation, order ros
 
 // rollValues returns the parameters that repeat a roll (a rolling restart); nil if the plan has none. The names
 // are empty for a roll of all validators.
-func (p *Plan) rollValues(order roster.Layout) operation.Values {
+func (p *Plan) rollValues(layout roster.Layout) operation.Values {
 	var names []string
 	switch {
 	case p.Request != nil:
@@ -98,7 +98,7 @@ func (p *Plan) rollValues(order roster.Layout) operation.Values {
 	case p.RollingRestart == nil:
 		return nil
 	case len(roster.WithoutFollowers(p.RollingRestart.Ordinals)) < p.DesiredCount:
-		names = order.Names(p.RollingRestart.WithCurrentOrdinals(order).Ordinals)
+		names = layout.Names(p.RollingRestart.WithCurrentOrdinals(layout).Ordinals)
 		if len(names) == 0 && len(p.RollingRestart.Ordinals) > 0 {
 			return nil // all of its nodes were followers that the spec no longer lists
 		}
@@ -123,16 +123,16 @@ func (p *Plan) image() string {
 
 // retryValues returns the parameters that repeat a key handover. It omits the parameter oldIsStopped, because only a
 // user can confirm that the previous signer is still stopped.
-func (m *KeyHandover) retryValues(order roster.Layout) operation.Values {
+func (m *KeyHandover) retryValues(layout roster.Layout) operation.Values {
 	if m == nil {
 		return nil
 	}
-	values := operation.Values{operation.ParamNames: order.Name(m.Ordinal), operation.ParamSide: m.Side}
+	values := operation.Values{operation.ParamNames: layout.Name(m.Ordinal), operation.ParamSide: m.Side}
 	if m.ToCluster != "" {
 		values[operation.ParamTo] = m.ToCluster
 	}
 	if m.Side == SideIn && m.MinSigningHeight > 0 {
-		values[operation.ParamFloor] = strconv.FormatInt(m.MinSigningHeight, 10)
+		values[operation.ParamMinSigningHeight] = strconv.FormatInt(m.MinSigningHeight, 10)
 	}
 	return values
 }

@@ -30,13 +30,13 @@ func FinishCommand(kind v1alpha1.TransitionKind, name string) remedy.Command {
 // IsTransitionObsolete reports whether a transition is the stalled restart or key change of a validator that a user has
 // removed since. A shared StatefulSet keeps its pod, but nothing depends on that pod.
 func IsTransitionObsolete(observed *census.Census, ordinal int, pending *v1alpha1.Transition) bool {
-	validator, order := observed.Get(ordinal), observed.NodeStates.Layout
+	validator, layout := observed.Get(ordinal), observed.NodeStates.Layout
 	// Only two kinds can be obsolete: a transition that needs nothing but a working pod, and a handover (the move of a
 	// key to another signer) whose previous signer has stopped. In any other transition, a key must still stop signing,
 	// or a request to the node must be withdrawn.
 	previousSignerStopped := pending.Kind == v1alpha1.TransitionHandover && pending.ToCluster == "" && pending.MinSigningHeight > 0
 	unstaked := validator != nil && validator.SetEntry == nil && !validator.IsStaked()
-	removed := unstaked && slices.Contains(order.ListedRetiredNames(), order.Name(order.ValidatorOf(ordinal)))
+	removed := unstaked && slices.Contains(layout.ListedRetiredNames(), layout.Name(layout.ValidatorOf(ordinal)))
 	return (transition.TraitsOf(pending).OnlyNeedsPod || previousSignerStopped) &&
 		pending.Stalled != "" && removed
 }

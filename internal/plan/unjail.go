@@ -8,8 +8,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -49,9 +49,9 @@ func MakeUnjail(observed *census.Census, desired roster.Ordinals, ordinal int) (
 	return p, err
 }
 
-func tombstonedError(order roster.Layout, ordinal int) error {
-	return fault.New(fault.Refused, "%s is tombstoned: its key double-signed and can never be used again", order.DisplayName(ordinal)).
-		WithAdvice("run: %s", remedy.Replace(order.Name(ordinal)))
+func tombstonedError(layout roster.Layout, ordinal int) error {
+	return fault.New(fault.Refused, "%s is tombstoned: its key double-signed and can never be used again", layout.DisplayName(ordinal)).
+		WithAdvice("run: %s", remedy.Replace(layout.Name(ordinal)))
 }
 
 // RequireSynced returns an error unless a jailed validator's node could sign now. The chain would
@@ -59,7 +59,7 @@ func tombstonedError(order roster.Layout, ordinal int) error {
 func RequireSynced(observed *census.Census, validator *census.Validator) error {
 	synced, syncProblem := observed.IsSynced(validator)
 	reason, problem := census.PodProblem(validator.Pod, observed.TakenAt)
-	if synced && reason == "" || control.Disabled("unjail-synced") {
+	if synced && reason == "" || guardswitch.DisabledByTest("unjail-synced") {
 		return nil
 	}
 	if !synced {
@@ -92,7 +92,7 @@ func DisplacementCheck(observed *census.Census, joiningPower int64) chain.Displa
 				displaced.Live += member.Power
 			}
 		}
-		if rest := observed.Power.Without(displaced); !rest.MayStake(joiningPower) {
+		if rest := observed.Power.Without(displaced); !rest.IsSafeToStake(joiningPower) {
 			return fault.New(fault.Refused, "without it, %d of %d voting power is proven to sign, which could halt the chain",
 				rest.Live, rest.Total+joiningPower).
 				WithAdvice("%s", remedy.Wait.WithText("wait until more validators sign"))

@@ -104,7 +104,7 @@ func MakeUpgrade(observed *census.Census, scope roster.Ordinals, upgrade chain.U
 		switch {
 		case !state.ExpectsPod:
 		case !lacksImage && !state.IsOutdated:
-			if state.MayRunCosmovisor() && observed.Height <= upgrade.Height {
+			if state.MightRunCosmovisor() && observed.Height <= upgrade.Height {
 				switchingInPlace = append(switchingInPlace, v)
 			}
 		case v.Node == nil || v.Node.Height <= upgrade.Height:
@@ -117,7 +117,7 @@ func MakeUpgrade(observed *census.Census, scope roster.Ordinals, upgrade chain.U
 	}
 	if p.Empty() && len(switchingInPlace) > 0 {
 		p.RollingRestart.Upgrade.SwitchesInPlace = true
-		if observed.NodeStates.MayHideCosmovisor(observed.NodeStates.Layout.ValidatorsOf(scope)) {
+		if observed.NodeStates.MightHideCosmovisor(observed.NodeStates.Layout.ValidatorsOf(scope)) {
 			details.cosmovisorWarnings = append(details.cosmovisorWarnings, remedy.Text(UnconfirmedCosmovisorWarning))
 		}
 		for _, v := range switchingInPlace {
@@ -128,7 +128,7 @@ func MakeUpgrade(observed *census.Census, scope roster.Ordinals, upgrade chain.U
 		return nil, fault.New(fault.Config, "there is nothing to deploy for upgrade %s at height %d: all pods have the current pod template, with image %s",
 			strconv.Quote(upgrade.Name), upgrade.Height, details.PreviousImage).
 			WithAdvice("specify the new image, %s; if cosmovisor switches the binary, set spec.workload.cosmovisor to true",
-				stagingAdvice(observed.NodeStates.Layout))
+				imageInTemplateAdvice(observed.NodeStates.Layout))
 	}
 	if blocksLeft := upgrade.Height - observed.Height; blocksLeft > 0 && observed.BlockInterval > 0 {
 		p.EstimatedDuration = census.FormatBlocks(int(blocksLeft), observed.BlockInterval)
@@ -180,15 +180,15 @@ func writeWarnings(w io.Writer, warnings []remedy.Advice) {
 	}
 }
 
-// KeepsPods reports whether the plan is an upgrade whose nodes switch binaries inside their pods.
-func (p *Plan) KeepsPods() bool {
+// UpgradesInPlace reports whether the plan is an upgrade whose nodes switch binaries inside their pods.
+func (p *Plan) UpgradesInPlace() bool {
 	return p.Operation == operation.Upgrade && p.RollingRestart.Upgrade.SwitchesInPlace
 }
 
-// stagingAdvice returns the part of an error message that explains whether the new image can be put into the pod
+// imageInTemplateAdvice returns the part of an error message that explains whether the new image can be put into the pod
 // template in advance.
-func stagingAdvice(order roster.Layout) string {
-	if order.HasDeployments() {
+func imageInTemplateAdvice(layout roster.Layout) string {
+	if layout.HasDeployments() {
 		return "and do not put it in a Deployment, which would start it immediately"
 	}
 	return "or put it in the pod template, which is not deployed before the height"

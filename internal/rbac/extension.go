@@ -16,8 +16,8 @@ import (
 //
 // It only extends permissions that the Role already has to further object names. A permission that the Role lacks
 // entirely is not added, because the Role's author is assumed to have withheld it on purpose.
-func RulesToAdd(existing []rbacv1.PolicyRule, vnet *v1alpha1.ValidatorNetwork, order roster.Layout, ordinals []int) (added []rbacv1.PolicyRule) {
-	_, missing := validation.Covers(existing, append(RulesForValidators(vnet, order, ordinals), optionalRules(order, ordinals)...))
+func RulesToAdd(existing []rbacv1.PolicyRule, vnet *v1alpha1.ValidatorNetwork, layout roster.Layout, ordinals []int) (added []rbacv1.PolicyRule) {
+	_, missing := validation.Covers(existing, append(RulesForValidators(vnet, layout, ordinals), optionalRules(layout, ordinals)...))
 	for _, rule := range missing {
 		samePermission := func(other rbacv1.PolicyRule) bool {
 			other.ResourceNames = nil

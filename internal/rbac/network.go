@@ -46,12 +46,12 @@ type Grant struct {
 }
 
 // NetworkGrant returns the grant for all current, retired and future validators of a network.
-func NetworkGrant(vnet *v1alpha1.ValidatorNetwork, order roster.Layout) Grant {
+func NetworkGrant(vnet *v1alpha1.ValidatorNetwork, layout roster.Layout) Grant {
 	vnet = vnet.DeepCopy()
 	vnet.Spec.Keys.OperatorEntry = cmp.Or(vnet.Spec.Keys.OperatorEntry, defaultOperatorEntry)
-	ordinals := possibleValidators(vnet, order)
-	rules, accounts := append(RulesForValidators(vnet, order, ordinals), optionalRules(order, ordinals)...), ServiceAccounts
-	if order.IsMultiCluster() {
+	ordinals := possibleValidators(vnet, layout)
+	rules, accounts := append(RulesForValidators(vnet, layout, ordinals), optionalRules(layout, ordinals)...), ServiceAccounts
+	if layout.IsMultiCluster() {
 		rules, accounts = append(rules, CrossClusterRules()...), append(slices.Clone(accounts), CrossClusterAccount)
 		rules = append(rules, ruleForAllObjects("", "pods/portforward", "get", "create")) // only needed where a firewall blocks the pod proxy
 	}
@@ -80,41 +80,41 @@ func newGrant(name, namespace string, rules []rbacv1.PolicyRule, accounts []stri
 
 // possibleValidators returns the ordinals (indexes in the network) of all nodes that an operation may affect, as long
 // as the user does not change the names or limits in the network's spec.
-func possibleValidators(vnet *v1alpha1.ValidatorNetwork, order roster.Layout) roster.Ordinals {
+func possibleValidators(vnet *v1alpha1.ValidatorNetwork, layout roster.Layout) roster.Ordinals {
 	// One more than the maximum is needed, because when a validator is replaced, the new validator starts before the
 	// old validator is removed.
-	ordinals, _ := order.ValidatorsForCount(cmp.Or(int(vnet.Spec.Safety.MaxValidators), defaultMaxValidators) + 1) // an explicit list of names may be shorter
+	ordinals, _ := layout.ValidatorsForCount(cmp.Or(int(vnet.Spec.Safety.MaxValidators), defaultMaxValidators) + 1) // an explicit list of names may be shorter
 	for _, entry := range vnet.Status.Roster {
 		ordinals = append(ordinals, int(entry.Ordinal))
 	}
-	for _, name := range order.ListedRetiredNames() {
-		if ordinal, ok := order.Ordinal(name); ok {
+	for _, name := range layout.ListedRetiredNames() {
+		if ordinal, ok := layout.Ordinal(name); ok {
 			ordinals = append(ordinals, ordinal)
 		}
 	}
-	return ordinals.Union(order.ListedValidators()).Union(order.AuxiliaryNodes())
+	return ordinals.Union(layout.ListedValidators()).Union(layout.AuxiliaryNodes())
 }
 
 // RulesForValidators returns the permissions that operations need for the nodes with the given ordinals (indexes in the network).
-func RulesForValidators(vnet *v1alpha1.ValidatorNetwork, order roster.Layout, ordinals []int) []rbacv1.PolicyRule {
+func RulesForValidators(vnet *v1alpha1.ValidatorNetwork, layout roster.Layout, ordinals []int) []rbacv1.PolicyRule {
 	var statefulSets, deployments, pods, secrets, settings []string
 	for _, ordinal := range ordinals {
 		if !roster.IsFollower(ordinal) { // a follower, such as a sentry, is not a validator and has no keys
-			validator := order.ValidatorOf(ordinal)
+			validator := layout.ValidatorOf(ordinal)
 			// The validator's own Secret is omitted only if it holds neither key: the spec has the public consensus key
 			// and names no Secret for the node, and the operator key is in a separate Secret.
-			if order.PublicKey(validator) == nil || order.NodeSpec(validator).Secret != "" || vnet.Spec.Keys.OperatorSecret == "" {
+			if layout.PublicKey(validator) == nil || layout.NodeSpec(validator).Secret != "" || vnet.Spec.Keys.OperatorSecret == "" {
 				secrets = append(secrets, census.SecretName(vnet, validator))
 			}
 			secrets = append(secrets, census.OperatorSecretName(vnet, validator))
 		}
-		workload := order.Workload(ordinal)
+		workload := layout.Workload(ordinal)
 		statefulSets = append(statefulSets, workload.NameIfKind(roster.StatefulSet))
 		deployments = append(deployments, workload.NameIfKind(roster.Deployment))
-		if !order.PodNameVaries(ordinal) {
-			pods = append(pods, order.PodName(ordinal))
+		if !layout.PodNameVaries(ordinal) {
+			pods = append(pods, layout.PodName(ordinal))
 		}
-		if order.HasPodTemplate(ordinal) {
+		if layout.HasPodTemplate(ordinal) {
 			settings = []string{"chain-settings"}
 		}
 	}
@@ -136,11 +136,11 @@ func RulesForValidators(vnet *v1alpha1.ValidatorNetwork, order roster.Layout, or
 // pod refers to. Some of these permissions apply to all objects of a kind, because RBAC cannot restrict the verb create
 // by name, and the names of generated ConfigMaps change. That adds no privilege, because permission to patch a
 // StatefulSet already allows running any pod.
-func optionalRules(order roster.Layout, ordinals []int) []rbacv1.PolicyRule {
+func optionalRules(layout roster.Layout, ordinals []int) []rbacv1.PolicyRule {
 	var pods []string
 	for _, ordinal := range ordinals {
-		if order.HasPodTemplate(ordinal) {
-			pods = append(pods, pullpod.Name(cmp.Or(order.Workload(ordinal).NameIfKind(roster.Deployment), order.PodName(ordinal))))
+		if layout.HasPodTemplate(ordinal) {
+			pods = append(pods, pullpod.Name(cmp.Or(layout.Workload(ordinal).NameIfKind(roster.Deployment), layout.PodName(ordinal))))
 		}
 	}
 	if len(pods) == 0 {

@@ -46,18 +46,18 @@ func placementOf(vnet *v1alpha1.ValidatorNetwork) *placement {
 		hasTemplate: vnet.Spec.Workload.Template != ""}
 	for _, e := range vnet.Status.Roster {
 		if e.Cluster != "" {
-			p.recordedClusters[entryName(vnet, e)] = e.Cluster
+			p.recordedClusters[rosterEntryName(vnet, e)] = e.Cluster
 			if e.Name == "" { // an entry without a name is in the shared StatefulSet, which also runs future validators
 				p.recordedClusters[""] = e.Cluster
 			}
 		}
-		if slices.Contains(RetiredNames(vnet), entryName(vnet, e)) {
+		if slices.Contains(RetiredNames(vnet), rosterEntryName(vnet, e)) {
 			// A user has removed this validator by name (retired it). Its Transition, the record of an unfinished restart,
 			// must not make it count as in use. e is a copy, so the status does not change.
 			e.Transition = nil
 		}
 		if isInUse(&e) {
-			p.validatorsInUse = append(p.validatorsInUse, entryName(vnet, e))
+			p.validatorsInUse = append(p.validatorsInUse, rosterEntryName(vnet, e))
 		}
 	}
 	return p
@@ -134,11 +134,11 @@ func (l Layout) ClusterOfStatefulSet(name string) string {
 	return ""
 }
 
-// MayBeUnreachable reports whether operations are allowed to continue although a chain node's cluster is unreachable.
+// ToleratesUnreachableCluster reports whether operations are allowed to continue although a chain node's cluster is unreachable.
 // That is true for a follower (a non-validator node, such as a sentry). It is also true for a validator that has left
 // the chain, and that is retired or is no longer among the validators that should be staked (the members). A lost
 // cluster therefore stops blocking operations once its validators are replaced.
-func (l Layout) MayBeUnreachable(ordinal int) bool {
+func (l Layout) ToleratesUnreachableCluster(ordinal int) bool {
 	if IsFollower(ordinal) {
 		return l.IsMultiCluster()
 	}
@@ -166,7 +166,7 @@ func (l Layout) CheckClusters() error {
 		case cluster == "":
 			return fault.New(fault.Config, "%s has no cluster", l.DisplayName(ordinal)).
 				WithAdvice("set spec.clusters.default: %s", edit.Network(l.networkMeta))
-		case !slices.Contains(l.placement.clusters, cluster) && !l.MayBeUnreachable(ordinal):
+		case !slices.Contains(l.placement.clusters, cluster) && !l.ToleratesUnreachableCluster(ordinal):
 			return fault.New(fault.Config, "cluster %s of %s is not in spec.clusters.names", cluster, l.DisplayName(ordinal)).
 				WithAdvice("list the cluster until its validators are moved or replaced: %s", edit.Network(l.networkMeta))
 		case seenBefore && !l.IsWatchOnly(ordinal) && l.Cluster(other) != cluster:

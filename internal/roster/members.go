@@ -6,9 +6,9 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
@@ -21,12 +21,12 @@ import (
 // validators are staked. Older Rollcall releases recorded only a count and no status.members, so for their networks the
 // members are derived from status.roster.
 func Members(vnet *v1alpha1.ValidatorNetwork) []string {
-	if len(vnet.Status.Members) > 0 || !HasAcceptedPlan(vnet) {
+	if len(vnet.Status.Members) > 0 || !HasSetValidatorCount(vnet) {
 		return vnet.Status.Members
 	}
 	var staked, others []string
 	for _, entry := range vnet.Status.Roster {
-		switch name := entryName(vnet, entry); {
+		switch name := rosterEntryName(vnet, entry); {
 		case slices.Contains(vnet.Spec.Retired, name) || slices.Contains(vnet.Status.Retired, name): // never a member
 		case hasStake(entry) || chain.Status(entry.State) == chain.Moved: // Moved: another network runs the validator's key now
 			staked = append(staked, name)
@@ -39,10 +39,10 @@ func Members(vnet *v1alpha1.ValidatorNetwork) []string {
 	return all[:min(count, len(all))]
 }
 
-// HasAcceptedPlan reports whether an operation of any Rollcall release has set the network's validator count. The
+// HasSetValidatorCount reports whether an operation of any Rollcall release has set the network's validator count. The
 // evidence is a successful scaling operation in the history, or a count that Rollcall itself has written, in
 // status.manifests.
-func HasAcceptedPlan(vnet *v1alpha1.ValidatorNetwork) bool {
+func HasSetValidatorCount(vnet *v1alpha1.ValidatorNetwork) bool {
 	hasSetCount := func(op v1alpha1.Operation) bool {
 		return op.Phase == v1alpha1.OperationSucceeded &&
 			slices.Contains([]string{"scale-up", "scale-down", "remove", "replace", "restore-state"}, op.Type)
@@ -54,7 +54,7 @@ func HasAcceptedPlan(vnet *v1alpha1.ValidatorNetwork) bool {
 		slices.ContainsFunc(vnet.Status.Manifests, func(m v1alpha1.ManifestNumbers) bool { return m.By == fieldmanager.RollcallName })
 }
 
-func entryName(vnet *v1alpha1.ValidatorNetwork, entry v1alpha1.RosterEntry) string {
+func rosterEntryName(vnet *v1alpha1.ValidatorNetwork, entry v1alpha1.RosterEntry) string {
 	return cmp.Or(entry.Name, PodName(vnet.Spec.Workload.StatefulSet, int(entry.Ordinal)))
 }
 
@@ -65,7 +65,7 @@ func hasStake(entry v1alpha1.RosterEntry) bool { return chain.Status(entry.State
 func preferredCandidates(vnet *v1alpha1.ValidatorNetwork) []string {
 	var staked, unretired []string
 	for _, entry := range vnet.Status.Roster {
-		switch name := entryName(vnet, entry); {
+		switch name := rosterEntryName(vnet, entry); {
 		case hasStake(entry):
 			staked = append(staked, name)
 		case slices.Contains(vnet.Status.Retired, name): // the caller ignores those that are still in spec.retired
@@ -214,7 +214,7 @@ func (l Layout) ValidatorCountForReplicas(replicas int) int {
 func (l Layout) withMembers(vnet *v1alpha1.ValidatorNetwork) Layout {
 	// Remembering the members by name is a safety measure. Without it, the members would be the first validators of the
 	// list, and reordering spec.workload.names would change which validators are staked. Only a test can disable it.
-	if control.Disabled("members-by-name") {
+	if guardswitch.DisabledByTest("members-by-name") {
 		return l
 	}
 	l.members = Members(vnet)

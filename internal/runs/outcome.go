@@ -74,7 +74,7 @@ func outcomeOf(w *wfv1.Workflow) Outcome {
 	if outcome.Succeeded {
 		return outcome
 	}
-	pod, found := failedAttempt(w)
+	pod, found := failedPod(w)
 	switch {
 	case !found || w.Spec.Shutdown.Enabled():
 		if !strings.HasPrefix(w.Status.Message, "retryStrategy") { // such a message says only that Argo did not retry
@@ -91,9 +91,9 @@ func outcomeOf(w *wfv1.Workflow) Outcome {
 	return outcome
 }
 
-// failedAttempt returns the pod that made the Workflow fail. A "node" here is an entry of Argo's status.nodes, not a
+// failedPod returns the pod that made the Workflow fail. A "node" here is an entry of Argo's status.nodes, not a
 // Kubernetes node. Attempts that were retried do not count, and the exit handler counts only if nothing else failed.
-func failedAttempt(w *wfv1.Workflow) (pod wfv1.NodeStatus, found bool) {
+func failedPod(w *wfv1.Workflow) (pod wfv1.NodeStatus, found bool) {
 	retried := map[string]bool{}
 	for _, node := range w.Status.Nodes {
 		if node.Type != wfv1.NodeTypeRetry {

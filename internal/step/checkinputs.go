@@ -15,7 +15,7 @@ import (
 // it, because they must work even after such an error.
 func (s *Session) checkInputs(ctx context.Context, requirements sessionRequirements) error {
 	checkedByEarlierStep := slices.Index(turnOrder(), s.Step) > 0
-	if requirements.cleanup || checkedByEarlierStep {
+	if requirements.ignoresUnknownInputs || checkedByEarlierStep {
 		return nil
 	}
 	if requirements.noDryRun && s.Common.DryRun {

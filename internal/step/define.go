@@ -62,8 +62,8 @@ type sessionRequirements struct {
 	readsInDryRun  bool   // a dry run executes the step without the lock
 	runsStandalone bool   // the step also works outside a run, without the lock
 
-	cleanup  bool // see IgnoreUnknownInputs
-	noDryRun bool // see WithoutDryRun
+	ignoresUnknownInputs bool // see IgnoreUnknownInputs
+	noDryRun             bool // see WithoutDryRun
 }
 
 // Option configures a Definition.
@@ -97,7 +97,7 @@ func AllowStandalone(r *sessionRequirements) { r.runsStandalone = true }
 
 // IgnoreUnknownInputs is the option for a cleanup step, which must work after a failure. The step ignores unknown
 // parameters and variables, which may have caused that failure.
-func IgnoreUnknownInputs(r *sessionRequirements) { r.cleanup = true }
+func IgnoreUnknownInputs(r *sessionRequirements) { r.ignoresUnknownInputs = true }
 
 // WithoutDryRun is the option for a step that has no dry run, and therefore fails if a dry run is requested.
 func WithoutDryRun(r *sessionRequirements) { r.noDryRun = true }

@@ -8,8 +8,8 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -74,7 +74,7 @@ func (s *Session) followsPlan(n *v1alpha1.ValidatorNetwork) bool {
 	op := n.Status.LastOperation
 	// Tests can disable the safety check "members-by-name", to show that an edit of the spec would then change which
 	// validators a run acts on.
-	if operation.Get(s.Common.Operation).Restarts || op == nil || op.Run.UID != s.Common.RunUID || control.Disabled("members-by-name") {
+	if operation.Get(s.Common.Operation).Restarts || op == nil || op.Run.UID != s.Common.RunUID || guardswitch.DisabledByTest("members-by-name") {
 		return false
 	}
 	count := int(op.Validators)

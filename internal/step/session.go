@@ -193,7 +193,7 @@ func (s *Session) UseNetwork(n *v1alpha1.ValidatorNetwork) error {
 	// Witnesses are chain nodes other than the network's validators. They show whether the chain still produces blocks
 	// while the validators are unreachable.
 	witnesses, witnessEndpoints := census.WitnessesOf(n)
-	clientOptions := []comet.Option{comet.WithWitnesses(witnessEndpoints...), comet.WithFollowers(census.FollowerEndpoints(n)...)}
+	clientOptions := []comet.Option{comet.WithThirdPartyNodes(witnessEndpoints...), comet.WithNonValidatorNodes(census.FollowerEndpoints(n)...)}
 	if s.RPCTransport != nil {
 		clientOptions = append(clientOptions, comet.WithTransport(s.RPCTransport))
 	} else {
@@ -405,8 +405,8 @@ func (s *Session) highestToken(ctx context.Context, n *v1alpha1.ValidatorNetwork
 	return max(inNetwork, inStatefulSets, s.MinToken), err
 }
 
-// WorkloadChange returns the fencing token and the lock check that every write to a workload requires.
-func (s *Session) WorkloadChange() workload.WriteAuth {
+// WorkloadWriteAuth returns the fencing token and the lock check that every write to a workload requires.
+func (s *Session) WorkloadWriteAuth() workload.WriteAuth {
 	return workload.WriteAuth{Token: s.LockHold.Token(), CheckLock: s.LockHold.Check, Network: s.Network.Name}
 }
 

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -59,7 +59,7 @@ func (s *Session) StoreStalls(ctx context.Context, err error) error {
 		return err
 	}
 	adviceOf := func(stall error) remedy.Advice { return ErrorAdvice(s.CompleteAdvice(stall)) }
-	if control.Disabled("stalled-advice") {
+	if guardswitch.DisabledByTest("stalled-advice") {
 		err = fault.New(fault.CodeOf(err), "the transition has stalled")
 		adviceOf = func(error) remedy.Advice { return ErrorAdvice(err) }
 	}

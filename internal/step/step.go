@@ -143,7 +143,7 @@ func reportAndExitCode(s Step, result Result, err error, logCopy spool.Dir) int 
 // runAfterPreviousStep calls work after the previous step of the pod has succeeded. If that step has failed, this step
 // is skipped, which does not count as a failure.
 func runAfterPreviousStep(ctx context.Context, name string, work func() (Result, error)) (result Result, err error) {
-	ownTurn, err := takeTurn(name)
+	ownTurn, err := registerTurn(name)
 	if err != nil {
 		return Result{}, fault.New(fault.Config, "%w", err).WithAdvice("set ROLLCALL_OUT to a directory that the steps share")
 	}

@@ -8,8 +8,8 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
@@ -72,7 +72,7 @@ func (s *Session) AwaitTransactions(ctx context.Context, kind v1alpha1.TxKind) (
 	const extraBlocks = 10 // how long to keep waiting after the transaction should have expired
 	for _, stored := range s.Network.Status.Transactions {
 		// Tests can disable the safety check "record-transactions", to show that a retry would then send a duplicate.
-		if stored.Kind != kind || control.Disabled("record-transactions") {
+		if stored.Kind != kind || guardswitch.DisabledByTest("record-transactions") {
 			continue
 		}
 		tx, err := network.FromStoredTx(&stored)

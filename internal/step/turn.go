@@ -48,8 +48,8 @@ func turnOrder() []string { return strings.Fields(os.Getenv(EnvPrefix + "_ORDER"
 
 func turnsDir() string { return filepath.Join(os.Getenv(EnvPrefix+"_OUT"), ".turns") }
 
-// takeTurn creates and locks the step's state file. It returns nil if ROLLCALL_ORDER does not list the step.
-func takeTurn(name string) (*turn, error) {
+// registerTurn creates and locks the step's state file. It returns nil if ROLLCALL_ORDER does not list the step.
+func registerTurn(name string) (*turn, error) {
 	order := turnOrder()
 	i := slices.Index(order, name)
 	if i < 0 {

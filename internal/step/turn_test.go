@@ -18,7 +18,7 @@ func exit(t *testing.T, s *turn) { require.NoError(t, s.file.Close()) }
 
 func join(t *testing.T, name string) *turn {
 	t.Helper()
-	s, err := takeTurn(name)
+	s, err := registerTurn(name)
 	require.NoError(t, err)
 	require.NotNil(t, s)
 	return s
@@ -120,7 +120,7 @@ func TestASignalEndsTheWaitForATurn(t *testing.T) {
 func TestAStepOnItsOwnTakesNoTurn(t *testing.T) {
 	t.Setenv("ROLLCALL_ORDER", "plan stake")
 	t.Setenv("ROLLCALL_OUT", t.TempDir())
-	s, err := takeTurn("verify-consensus")
+	s, err := registerTurn("verify-consensus")
 	require.NoError(t, err)
 	require.Nil(t, s)
 	left, err := s.await(t.Context())

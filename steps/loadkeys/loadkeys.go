@@ -123,7 +123,7 @@ func startOtherPods(ctx context.Context, s *step.Session, workloads *workload.No
 	if s.LockHold == nil || !errors.Is(cause, errKeyDiffers) || !operation.Get(s.Common.Operation).OnlyStakes() {
 		return
 	}
-	if err := membership.RestoreUnchanged(ctx, s, workloads); err != nil {
+	if err := membership.StartPodsWithUnchangedKeys(ctx, s, workloads); err != nil {
 		s.Log.Warn("the missing pods of the other validators were not started", "error", err)
 	}
 }

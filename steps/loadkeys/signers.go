@@ -8,7 +8,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -46,7 +46,7 @@ func signerKindsToRecord(
 		case firstRun && validatorKeys.HasRemoteSigner && !entry.RemoteSigner && entry.Power > 0 &&
 			podMayHoldKey(ctx, s, ordinal, workloads.ByOrdinal[ordinal].Pod):
 			// Omitted: the pod may still sign with a private key that was removed from the Secret.
-		case firstRun || !chain.Status(entry.State).IsEligible() || control.Disabled("only-handover-changes-signer"):
+		case firstRun || !chain.Status(entry.State).IsEligible() || guardswitch.DisabledByTest("only-handover-changes-signer"):
 			usesRemoteSigner[ordinal] = validatorKeys.HasRemoteSigner
 		case validatorKeys.HasRemoteSigner && hasUnrecordedSigner(ctx, s, *entry, workloads.ByOrdinal[ordinal].Pod):
 			usesRemoteSigner[ordinal] = true
@@ -61,7 +61,7 @@ func hasUnrecordedSigner(ctx context.Context, s *step.Session, entry v1alpha1.Ro
 	hasRecordedSigners := func(op v1alpha1.Operation) bool {
 		return op.Phase == v1alpha1.OperationSucceeded && !operation.Get(op.Type).IsResumable
 	}
-	if entry.RemoteSigner || roster.HasAcceptedPlan(s.Network) || slices.ContainsFunc(network.OperationsNewestFirst(s.Network), hasRecordedSigners) {
+	if entry.RemoteSigner || roster.HasSetValidatorCount(s.Network) || slices.ContainsFunc(network.OperationsNewestFirst(s.Network), hasRecordedSigners) {
 		return false
 	}
 	return entry.Signing && workload.IsReady(pod) && !podMayHoldKey(ctx, s, int(entry.Ordinal), pod)
@@ -70,7 +70,7 @@ func hasUnrecordedSigner(ctx context.Context, s *step.Session, entry v1alpha1.Ro
 // isFirstRun reports whether no run (execution of an operation) has succeeded on the network or had its plan accepted.
 // In that case status.roster was written by the reconcile step, which does not record the signers.
 func isFirstRun(vnet *v1alpha1.ValidatorNetwork) bool {
-	return !roster.HasAcceptedPlan(vnet) &&
+	return !roster.HasSetValidatorCount(vnet) &&
 		!slices.ContainsFunc(network.OperationsNewestFirst(vnet), func(op v1alpha1.Operation) bool { return op.Phase == v1alpha1.OperationSucceeded })
 }
 

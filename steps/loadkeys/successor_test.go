@@ -48,7 +48,7 @@ func TestOnlyANewValidatorPassesTheFenceOfAReleasedKey(t *testing.T) {
 			recorder := &startRecorder{Workloads: s.Workload}
 			s.Workload, s.Adapter, s.Common.Operation = recorder, validOptions{s.Adapter}, operation.Roll
 			require.NoError(t, f.Kube.Tracker().Add(&appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Name: "alice", Namespace: "test"}}))
-			require.NoError(t, workload.Fence(t.Context(), s.Clients, "alice", s.WorkloadChange()))
+			require.NoError(t, workload.Fence(t.Context(), s.Clients, "alice", s.WorkloadWriteAuth()))
 			if c.dry {
 				s.LockHold = nil
 			}
@@ -56,7 +56,7 @@ func TestOnlyANewValidatorPassesTheFenceOfAReleasedKey(t *testing.T) {
 			require.NoError(t, err)
 			set, err := workload.StatefulSetOf(t.Context(), s.Clients, s.Layout, 0)
 			require.NoError(t, err)
-			require.Equal(t, !c.starts, workload.HasFence(set))
+			require.Equal(t, !c.starts, workload.HasKeyMovedGate(set))
 			require.Equal(t, c.starts, recorder.started)
 		})
 	}

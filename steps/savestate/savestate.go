@@ -17,8 +17,8 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
@@ -68,7 +68,7 @@ func save(ctx context.Context, s *step.Session, _ Config) (step.Result, error) {
 // checkNoSurplus returns an error if a user's scale-up leaves more validators staked than requested. A scale-up that
 // the reconcile step has started as a repair is exempt, because reconcile follows it with a scale-down.
 func checkNoSurplus(s *step.Session, observed *census.Census) error {
-	if !operation.Get(s.Common.Operation).OnlyStakes() || s.Common.Repair || control.Disabled("surplus-stake") {
+	if !operation.Get(s.Common.Operation).OnlyStakes() || s.Common.Repair || guardswitch.DisabledByTest("surplus-stake") {
 		return nil
 	}
 	var surplus []string

@@ -45,7 +45,7 @@ func TestABatchWaitsUntilThePreviousBatchSigns(t *testing.T) {
 	} {
 		found := withCommits(look(50, true), c.vote)
 		c.edit(found)
-		require.Equal(t, c.want, unsettledChanges(found), name)
+		require.Equal(t, c.want, describeUnfinishedChanges(found), name)
 	}
 }
 

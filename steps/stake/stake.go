@@ -21,8 +21,8 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -110,9 +110,9 @@ type stakingQueue struct {
 	syncedOnce   []int
 	starting     []int                   // ordinals whose nodes had not synced yet at the last call of pickBatch
 	displaceable chain.DisplacementCheck // which validators the last picked batch may push out of a full active set
-	// partialBatchHeight is the height at which the queue began to wait for more synced nodes, because too few were
+	// fillWaitStartHeight is the height at which the queue began to wait for more synced nodes, because too few were
 	// synced to fill a batch. It is 0 before that, and is reset while the batch waits for another reason.
-	partialBatchHeight int64
+	fillWaitStartHeight int64
 }
 
 // skipErrors returns the reasons why validators were skipped, or nil if none was.
@@ -124,7 +124,7 @@ func (q *stakingQueue) skipErrors() error {
 }
 
 // waitForSync waits until at least one more node has synced.
-func (q *stakingQueue) waitForSync(ctx context.Context, s *step.Session, timeouts readiness.Patience) error {
+func (q *stakingQueue) waitForSync(ctx context.Context, s *step.Session, timeouts readiness.Timeouts) error {
 	stillSyncing, err := membership.Await(ctx, s, timeouts, q.starting)
 	q.markSynced(stillSyncing)
 	return err
@@ -172,7 +172,7 @@ func (q *stakingQueue) pickBatch(observed *census.Census) (staking.BatchChoice, 
 	var ready, lagging, starting []census.Validator
 	var startingNodeWaits []string
 	// waits describes, for the user, everything that must happen before the next batch is sent.
-	waits := slices.Concat(unsettledChanges(observed), q.checkSurvival(observed))
+	waits := slices.Concat(describeUnfinishedChanges(observed), q.checkSurvival(observed))
 	joining, err := q.eligibleJoiners(observed)
 	if err != nil {
 		return staking.BatchChoice{}, err
@@ -192,10 +192,10 @@ func (q *stakingQueue) pickBatch(observed *census.Census) (staking.BatchChoice, 
 		}
 	}
 	// Check the validators that are about to enter or leave the set.
-	for _, validator := range plan.SettlingValidators(observed) {
+	for _, validator := range plan.EnteringOrLeavingValidators(observed) {
 		// If a desired validator has begun to unbond, it still signs, but leaves the set within two blocks. Wait for
 		// that, because it must then be staked again.
-		if q.desired.Has(validator.Ordinal) && validator.StakingRecord.Status == chain.Unstaking && !control.Disabled("stake-after-leaving") {
+		if q.desired.Has(validator.Ordinal) && validator.StakingRecord.Status == chain.Unstaking && !guardswitch.DisabledByTest("stake-after-leaving") {
 			return staking.BatchChoice{Remaining: []census.Validator{validator}, WaitReason: fault.JoinClauses(waits)}, nil
 		}
 	}
@@ -211,12 +211,12 @@ func (q *stakingQueue) pickBatch(observed *census.Census) (staking.BatchChoice, 
 	// If too few validators are ready for a full batch, wait up to joinBlocks for the nodes that are still starting.
 	switch {
 	case len(waits) > 0:
-		q.partialBatchHeight = 0
+		q.fillWaitStartHeight = 0
 	case len(ready) < maxBatchSize:
-		if q.partialBatchHeight == 0 {
-			q.partialBatchHeight = observed.Height
+		if q.fillWaitStartHeight == 0 {
+			q.fillWaitStartHeight = observed.Height
 		}
-		if observed.Height < q.partialBatchHeight+joinBlocks {
+		if observed.Height < q.fillWaitStartHeight+joinBlocks {
 			waits = startingNodeWaits
 		}
 	}
@@ -248,9 +248,9 @@ func (q *stakingQueue) eligibleJoiners(observed *census.Census) (joining []censu
 	return joining, nil
 }
 
-// unsettledChanges describes what the next batch must wait for: validators whose change of stake has not taken effect,
+// describeUnfinishedChanges describes what the next batch must wait for: validators whose change of stake has not taken effect,
 // and validators that have joined but not signed yet.
-func unsettledChanges(observed *census.Census) []string {
+func describeUnfinishedChanges(observed *census.Census) []string {
 	waits := staking.DescribePendingChanges(observed)
 	if observed.UsesNextBlockSet {
 		return waits // the chain produces blocks only for transactions, so there is no block yet that new validators could sign

@@ -61,7 +61,7 @@ func unstake(ctx context.Context, s *step.Session, cfg Config) (step.Result, err
 		EventReason: "Unstaked", EventVerb: "unstaked",
 		Send: func(ctx context.Context, sender *staking.Sender, _ census.Validator, validatorKeys keys.Validator) (chain.Receipt, error) {
 			return sender.Transact(ctx, validatorKeys, v1alpha1.TxUnstake, func(origin chain.Origin) (chain.Receipt, error) {
-				return s.Adapter.Unstake(ctx, chain.UnstakeRequest{Keys: validatorKeys, Origin: origin})
+				return s.Adapter.Unstake(ctx, chain.OperatorRequest{Keys: validatorKeys, Origin: origin})
 			})
 		},
 		RecordReceipt: func(entry *v1alpha1.RosterEntry, receipt chain.Receipt) {

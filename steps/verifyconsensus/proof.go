@@ -26,7 +26,7 @@ type verification struct {
 	acceptedOnIdleChain bool                  // verified without signatures, because the chain produces no block until the next transaction
 	verified            map[int]bool          // by ordinal
 	signingSamples      map[int]*census.Trial // by ordinal: the share of blocks signed by each validator that has just joined
-	stakelessSince      map[int]int64         // by ordinal: the height since which a desired validator has been unstaked or jailed
+	ineligibleSince     map[int]int64         // by ordinal: the height since which a desired validator has been unstaked or jailed
 	toleratedNonSigners []string              // desired validators that are not signing, which does not fail a scale-down
 	unverified          []int                 // the ordinals that were not verified at the last poll
 }
@@ -131,7 +131,7 @@ func (v *verification) checkValidators(observed *census.Census) (waiting []strin
 			v.toleratedNonSigners = append(v.toleratedNonSigners, fmt.Sprintf("%s (%s)", observed.DisplayName(ordinal), validator.StakingRecord.Status))
 			continue
 		}
-		if err := cmp.Or(checkCanJoin(v.stakelessSince, observed, &validator, desired), v.checkSigningShare(observed, validator)); err != nil {
+		if err := cmp.Or(checkCanJoin(v.ineligibleSince, observed, &validator, desired), v.checkSigningShare(observed, validator)); err != nil {
 			return nil, 0, fault.WithSubject(err, fault.Subject{Validators: []string{v.session.Layout.Name(ordinal)}})
 		}
 		// In a large set, some validator misses a vote in almost every block. A verified validator therefore stays verified

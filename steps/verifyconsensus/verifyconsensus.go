@@ -48,7 +48,7 @@ func verify(ctx context.Context, s *step.Session, cfg Config) (step.Result, erro
 	desired, requiredStreak := s.DesiredValidators, census.RequiredSignedBlocks(s.Network)
 	state := verification{
 		session: s, requiredStreak: requiredStreak, newOrdinals: newcomers(s, desired),
-		verified: map[int]bool{}, signingSamples: map[int]*census.Trial{}, stakelessSince: map[int]int64{},
+		verified: map[int]bool{}, signingSamples: map[int]*census.Trial{}, ineligibleSince: map[int]int64{},
 	}
 	if err := s.WaitOnBlocks(ctx, "consensus to be verified", cfg.VerifyTimeout, cfg.VerifyPoll, state.poll); err != nil {
 		// After a timeout, advise the user to check the remote signers of the unverified validators.
@@ -150,7 +150,7 @@ func remainingRequirement(
 			observed.DescribeStreak(requiredStreak), observed.SigningStreak(address)), requiredStreak - observed.SigningStreak(address)
 	// For a validator whose votes are often late, SigningStreak tolerates gaps. If it has missed the last block, that
 	// can be such a gap, or the validator has just stopped. Another signature tells the two apart.
-	case isDesired && observed.MayVoteLate(address) && !observed.SignedLastCommit(address):
+	case isDesired && observed.ToleratesLateVotes(address) && !observed.SignedLastCommit(address):
 		return "to sign another block", 1
 	case !isDesired && validator.SetEntry != nil:
 		return "to leave the consensus set", requiredStreak + setUpdateDelay

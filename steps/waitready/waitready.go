@@ -29,7 +29,7 @@ type Config struct {
 }
 
 // Patience holds the timeouts and the poll interval of the waits for pods and their chain nodes.
-type Patience = readiness.Patience
+type Patience = readiness.Timeouts
 
 // Step is the wait-ready command.
 var Step = step.New("wait-ready", "wait until new validators are synced and removed pods are gone", run, step.RequiresLock("nothing to wait for"))

@@ -253,7 +253,7 @@ func (w *watcher) reconcileLoop(ctx context.Context) {
 		case <-w.trigger:
 		default:
 		}
-		r := w.reconcileAndObserve(ctx)
+		r := w.reconcileAndRecordMetrics(ctx)
 		due = time.Now().Add(w.logAndSchedule(ctx, r))
 		// If a repair has failed because of an outage, the same outage may have kept its backoff from being stored in
 		// the status. Wait here in that case, so that the next attempt does not follow immediately.
@@ -281,8 +281,8 @@ type reconcileResult struct {
 	keyReturned       bool // the condition KeyReturned
 }
 
-// reconcileAndObserve runs one reconciliation, and records it in the metrics.
-func (w *watcher) reconcileAndObserve(ctx context.Context) (r reconcileResult) {
+// reconcileAndRecordMetrics runs one reconciliation, and records it in the metrics.
+func (w *watcher) reconcileAndRecordMetrics(ctx context.Context) (r reconcileResult) {
 	start := time.Now()
 	r.Outcome, r.err = w.reconcile(ctx, reconciler.Options{Settings: w.config.Settings, Show: w.logDrift, Recorded: &w.lastStatusWrite, IsWatcher: true})
 	if n := w.session.Network; n != nil {

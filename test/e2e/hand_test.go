@@ -57,7 +57,7 @@ func (d *demo) tx(t *testing.T, ordinal int, what string) {
 	if what == "stake" {
 		_, err = a.Stake(request(t), chainapi.StakeRequest{Keys: k, Moniker: "hand", Amount: n.Spec.Stake.Amount, Origin: o})
 	} else {
-		_, err = a.Unstake(request(t), chainapi.UnstakeRequest{Keys: k, Origin: o})
+		_, err = a.Unstake(request(t), chainapi.OperatorRequest{Keys: k, Origin: o})
 	}
 	require.NoError(t, err)
 }

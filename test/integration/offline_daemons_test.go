@@ -45,7 +45,7 @@ func signOffline(t *testing.T, d daemons.Daemon, o localnet.Options) {
 			return a.Stake(t.Context(), chain.StakeRequest{Keys: k, Moniker: account.Name, Amount: daemonStake(d), Origin: origin})
 		})
 		send(chain.Unstaking, func(origin chain.Origin) (chain.Receipt, error) {
-			return a.Unstake(t.Context(), chain.UnstakeRequest{Keys: k, Origin: origin})
+			return a.Unstake(t.Context(), chain.OperatorRequest{Keys: k, Origin: origin})
 		})
 	}
 }

@@ -15,16 +15,16 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
-	"github.com/rollcall-dev/rollcall/internal/step/admission"
+	"github.com/rollcall-dev/rollcall/internal/step/precondition"
 	"github.com/rollcall-dev/rollcall/test/sim/single"
 )
 
 func TestNoOperationStopsAPodThatACheckRefuses(t *testing.T) {
-	checks := admission.Checks
-	t.Cleanup(func() { admission.Checks = checks })
+	checks := precondition.Checks
+	t.Cleanup(func() { precondition.Checks = checks })
 	freeze := fault.New(fault.Refused, "a maintenance freeze is in effect").WithAdvice("%s", remedy.Status())
 	var refused, late atomic.Bool
-	admission.Checks = append(slices.Clone(checks), admission.Check{Action: admission.Stop, Verify: func(_ context.Context, x admission.Subject) error {
+	precondition.Checks = append(slices.Clone(checks), precondition.Check{Action: precondition.Stop, Verify: func(_ context.Context, x precondition.Subject) error {
 		if first := !refused.Swap(true); first {
 			planning := x.Session.Step == "plan" || x.Session.Step == "await-height"
 			late.Store(!planning || network.TransitionOf(x.Session.Network, x.Ordinal) != nil)

@@ -148,7 +148,7 @@ func (w *world) setParameter(r *request, parameter, value string) {
 		}
 	case operation.ParamSide:
 		r.Kind = map[string]history.Kind{"in": history.HandoverIn, "out": history.HandoverOut}[value]
-	case operation.ParamFloor:
+	case operation.ParamMinSigningHeight:
 		r.Kind = history.TakeKey
 	case operation.ParamSnapshot:
 		r.Kind, r.from = history.ResyncArchive, ""

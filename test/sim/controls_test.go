@@ -18,12 +18,12 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 )
 
 var (
 	only      = flag.String("guards", "", "check only these guards, separated by commas")
-	guardCall = regexp.MustCompile(`control\.Disabled\("([^"]+)"\)`)
+	guardCall = regexp.MustCompile(`guardswitch\.DisabledByTest\("([^"]+)"\)`)
 	caught    = regexp.MustCompile(`(?m)^SEED=(\S+) violates (.*)$`)
 )
 
@@ -50,7 +50,7 @@ func guards(t *testing.T) (names []string) {
 // TestControls disables each guard in a process of its own, and requires a history that fails
 // without the guard and passes with it.
 func TestControls(t *testing.T) {
-	if os.Getenv(control.Variable) != "" {
+	if os.Getenv(guardswitch.Variable) != "" {
 		search(t)
 		return
 	}
@@ -63,7 +63,7 @@ func TestControls(t *testing.T) {
 			continue
 		}
 		child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestControls$", "-shrink=false", "-failures=1", fmt.Sprint("-seeds=", *seeds))
-		child.Env = append(os.Environ(), control.Variable+"="+guard)
+		child.Env = append(os.Environ(), guardswitch.Variable+"="+guard)
 		output, _ := child.CombinedOutput() // it fails when it finds a violation
 		match := caught.FindStringSubmatch(string(output))
 		if !assert.NotNil(t, match, "%s is MISSED:\n%s", guard, output) {
@@ -79,7 +79,7 @@ func TestControls(t *testing.T) {
 func search(t *testing.T) {
 	t.Helper()
 	names := slices.Sorted(maps.Keys(scenarios))
-	if i := slices.Index(names, os.Getenv(control.Variable)); i > 0 {
+	if i := slices.Index(names, os.Getenv(guardswitch.Variable)); i > 0 {
 		names[0], names[i] = names[i], names[0]
 	}
 	for seed := range *seeds {

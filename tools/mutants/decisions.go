@@ -9,7 +9,7 @@ import (
 )
 
 // This file separates decisions from the code that is not mutated: constants, messages, logs, the
-// propagation of errors, and the switches of internal/control.
+// propagation of errors, and the switches of internal/guardswitch.
 
 // textFunction matches the full names of the functions whose arguments only become text.
 var textFunction = regexp.MustCompile(
@@ -43,13 +43,13 @@ func (f sourceFile) hasEffect(statement ast.Stmt) bool {
 	return true
 }
 
-// plumbing reports whether a condition only tests err or ctx.Err() for nil, or a switch of internal/control.
+// plumbing reports whether a condition only tests err or ctx.Err() for nil, or a switch of internal/guardswitch.
 func (f sourceFile) plumbing(condition ast.Expr) bool {
 	switch e := ast.Unparen(condition).(type) {
 	case *ast.UnaryExpr:
 		return e.Op == token.NOT && f.plumbing(e.X)
 	case *ast.CallExpr:
-		return types.ExprString(e.Fun) == "control.Disabled"
+		return types.ExprString(e.Fun) == "guardswitch.DisabledByTest"
 	case *ast.BinaryExpr:
 		if e.Op == token.LAND || e.Op == token.LOR {
 			return f.plumbing(e.X) && f.plumbing(e.Y)

@@ -4,9 +4,9 @@ package main
 // the function's own package must notice each of its mutants, unless reasons.go explains why they cannot.
 var irreversible = map[string][]string{
 	// The stop of a pod.
-	"internal/chain/quorum":   {everyFunction},
-	"internal/plan/rollout":   {everyFunction},
-	"internal/step/admission": {everyFunction},
+	"internal/chain/quorum":      {everyFunction},
+	"internal/plan/rollout":      {everyFunction},
+	"internal/step/precondition": {everyFunction},
 
 	// A transaction: who gets one, when it is sent, and when it is sent again.
 	"internal/chain": {"pendingTx.poll", "pendingTx.broadcast"},

@@ -14,7 +14,7 @@ var exclusions = map[string]string{
 	"internal/census/capability":      "predicts for the reports of adopt and doctor; no operation uses it",
 	"internal/chain/conformance":      "is a test suite",
 	"internal/chain/pocket/standin":   "is a test double",
-	"internal/control":                "is constant in a release",
+	"internal/guardswitch":            "is constant in a release",
 	"internal/redact":                 "edits the text of logs and reports",
 	"internal/remedy":                 "renders advice",
 	"internal/remedy/edit":            "renders advice",

@@ -31,7 +31,7 @@ func (t *target) awaitRun(
 	var statusPoller sync.WaitGroup
 	if !dryRun { // a dry run is not recorded in the ValidatorNetwork's status
 		statusPoller.Go(func() {
-			succeededEarly = t.awaitSuccess(followCtx, run, logs.LockReleased())
+			succeededEarly = t.awaitSuccess(followCtx, run, logs.ReleaseStepReached())
 			stop()
 		})
 	}

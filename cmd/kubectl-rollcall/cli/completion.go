@@ -114,16 +114,16 @@ func (o *globalOptions) nodeNames(includeFollowers bool) suggestionLister {
 		if err != nil {
 			return nil, err
 		}
-		order, err := workload.New(session.Clients, validatorNetwork).Layout(cmd.Context())
+		layout, err := workload.New(session.Clients, validatorNetwork).Layout(cmd.Context())
 		if err != nil {
-			order = roster.LayoutOf(validatorNetwork) // assumes that the StatefulSet's ordinals start at 0, which is good enough for suggestions
+			layout = roster.LayoutOf(validatorNetwork) // assumes that the StatefulSet's ordinals start at 0, which is good enough for suggestions
 		}
 		desired := network.TargetCount(validatorNetwork, network.CountInputs{RunningValidators: validatorNetwork.Status.Validators})
-		ordinals, _ := order.ValidatorsForCount(int(desired)) // if the spec has too few names, complete those that it has
+		ordinals, _ := layout.ValidatorsForCount(int(desired)) // if the spec has too few names, complete those that it has
 		if includeFollowers {
-			ordinals = slices.Concat(ordinals, order.Followers())
+			ordinals = slices.Concat(ordinals, layout.Followers())
 		}
-		return order.Names(ordinals), nil
+		return layout.Names(ordinals), nil
 	}
 }
 

@@ -62,9 +62,9 @@ func followLogs(ctx context.Context, s *step.Session, caller remedy.Caller, sele
 func (f *logStreamer) awaitLockRelease() {
 	f.markRunEnded()
 	timeout := time.After(drainTimeout)
-	for !f.IsLockReleased() {
+	for !f.IsInReleaseStep() {
 		select {
-		case <-f.LockReleased():
+		case <-f.ReleaseStepReached():
 		case <-f.done:
 			return
 		case <-timeout:

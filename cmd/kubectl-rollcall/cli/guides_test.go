@@ -24,7 +24,7 @@ func TestStatusOfAHaltedChain(t *testing.T) {
 	require.NoError(t, err)
 	p := statusView{Network: recorded()}
 	p.Network.Status.LastOperation, p.Network.Status.Conditions, p.Network.Status.Roster = nil, nil, nil
-	require.NoError(t, json.Unmarshal(text, &p.diagnosis))
+	require.NoError(t, json.Unmarshal(text, &p.fullDiagnosis))
 	golden.Require(t, "status-halted", statusText(t, p))
 }
 

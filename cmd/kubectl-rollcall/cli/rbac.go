@@ -38,13 +38,13 @@ needs the same objects, and --apply covers all of them.`,
 			if err != nil {
 				return err
 			}
-			order, err := workload.NewAllowingUnreadable(session.Clients, validatorNetwork).Layout(cmd.Context())
+			layout, err := workload.NewAllowingUnreadable(session.Clients, validatorNetwork).Layout(cmd.Context())
 			// A fault.Config error other than Forbidden means that the StatefulSet does not exist yet. Continue in that case, and assume
 			// that its ordinals start at 0.
 			if err != nil && (!fault.HasCode(err, fault.Config) || apierrors.IsForbidden(err)) {
 				return err
 			}
-			grant, out := rbac.NetworkGrant(validatorNetwork, order), cmd.OutOrStdout()
+			grant, out := rbac.NetworkGrant(validatorNetwork, layout), cmd.OutOrStdout()
 			if !apply {
 				text, err := grant.YAML()
 				if err == nil {

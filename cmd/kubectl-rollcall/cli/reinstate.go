@@ -21,7 +21,7 @@ import (
 // reinstateCommand returns the command "reinstate". A retired validator was removed by name, and spec.retired keeps it out of the network at
 // any validator count. The command takes the validator off that list, and stakes it again.
 func (o *globalOptions) reinstateCommand() *cobra.Command {
-	var flags *runFlags
+	var flags *operationFlags
 	cmd := &cobra.Command{
 		Use:   "reinstate NAME...",
 		Short: "Make retired validators members again",
@@ -68,11 +68,11 @@ type reinstatement struct {
 // computeEdit computes the new spec.retired and the new desired validator count, without storing them. It also makes that count the target of
 // the scale-up.
 func (r *reinstatement) computeEdit(ctx context.Context, n *v1alpha1.ValidatorNetwork) (network.MembershipEdit, error) {
-	order, err := workload.New(r.session.Clients, n).Layout(ctx)
+	layout, err := workload.New(r.session.Clients, n).Layout(ctx)
 	if err != nil {
 		return network.MembershipEdit{}, err
 	}
-	edit, err := network.ReinstateEdit(n, order, r.names)
+	edit, err := network.ReinstateEdit(n, layout, r.names)
 	if err != nil {
 		return network.MembershipEdit{}, err
 	}
@@ -114,7 +114,7 @@ func (r *reinstatement) preview(cmd *cobra.Command, planRequired bool) error {
 }
 
 // run checks the plan, stores the edit of the spec, and submits the scale-up.
-func (r *reinstatement) run(cmd *cobra.Command, f *runFlags) error {
+func (r *reinstatement) run(cmd *cobra.Command, f *operationFlags) error {
 	ctx := cmd.Context()
 	lockWait, err := cmd.Flags().GetDuration("lock-wait")
 	if err != nil {

@@ -36,8 +36,8 @@ func (r *runnerFlags) instanceID(cmd *cobra.Command) *string {
 	return &r.instance
 }
 
-// runFlags are the flags of a command that submits an operation.
-type runFlags struct {
+// operationFlags are the flags of a command that submits an operation.
+type operationFlags struct {
 	runner    runnerFlags
 	operation operation.Operation
 	flagSet   *pflag.FlagSet
@@ -45,8 +45,8 @@ type runFlags struct {
 }
 
 // addRunFlags adds the flags of an operation's parameters.
-func addRunFlags(cmd *cobra.Command, op operation.Operation) *runFlags {
-	f := &runFlags{operation: op, flagSet: cmd.Flags(), output: addRunOutputFlag(cmd)}
+func addRunFlags(cmd *cobra.Command, op operation.Operation) *operationFlags {
+	f := &operationFlags{operation: op, flagSet: cmd.Flags(), output: addRunOutputFlag(cmd)}
 	f.runner.addTo(cmd)
 	f.flagSet.BoolVar(&f.runner.wait, "wait", true, "follow the run until it ends; with --wait=false, exit code 0 means only that the run was submitted")
 	f.flagSet.Lookup("output").Usage += "; prints the plan of a dry run, and otherwise the run's kind and name"
@@ -98,7 +98,7 @@ func flagUsage(sentence string) string {
 }
 
 // values returns the parameters that the flags set.
-func (f *runFlags) values() operation.Values {
+func (f *operationFlags) values() operation.Values {
 	values := operation.Values{}
 	for _, param := range f.operation.Parameters() {
 		switch {

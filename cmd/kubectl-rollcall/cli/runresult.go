@@ -21,7 +21,7 @@ type runResult struct {
 }
 
 // runAndPrintResult calls action, which plans or submits the target's operation, and prints the result in the format of --output.
-func (f *runFlags) runAndPrintResult(cmd *cobra.Command, t *target, action func() error) error {
+func (f *operationFlags) runAndPrintResult(cmd *cobra.Command, t *target, action func() error) error {
 	err := f.output.runAndPrintResult(cmd, t, isDryRun(f.values()), action)
 	// If the error advises the user to repeat the command, the suggested command must keep the flags that the user has typed, such as
 	// --allow-pause. A run in the cluster adds those flags to its advice itself. A plan that is computed in this process does not know all of

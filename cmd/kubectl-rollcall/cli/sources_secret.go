@@ -33,31 +33,31 @@ type secretURL struct {
 // prepareSecretURL chooses the Secret's data key for the URL, and writes nothing. A fault.Config error means that the user cannot store the
 // URL, or that the validator's pod could not read it.
 func (t *target) prepareSecretURL(ctx context.Context, address string) (*secretURL, error) {
-	clients, order := t.session.Clients, t.session.Layout
-	ordinal, known := order.Ordinal(t.argumentValue)
+	clients, layout := t.session.Clients, t.session.Layout
+	ordinal, known := layout.Ordinal(t.argumentValue)
 	if !known {
 		return nil, fault.New(fault.Config, "%s is not a validator's name", t.argumentValue)
 	}
 	if err := t.checkURLCanBeInSecret(ctx, ordinal, address); err != nil {
 		return nil, err
 	}
-	clients = clients.ForCluster(order.Cluster(ordinal))
-	statefulSet, err := workload.StatefulSetOf(ctx, clients, order, ordinal)
+	clients = clients.ForCluster(layout.Cluster(ordinal))
+	statefulSet, err := workload.StatefulSetOf(ctx, clients, layout, ordinal)
 	if err != nil {
 		return nil, err
 	}
-	runningContainer, err := nodepod.ReadNodeContainer(ctx, clients, order.PodName(ordinal))
+	runningContainer, err := nodepod.ReadNodeContainer(ctx, clients, layout.PodName(ordinal))
 	if err != nil && !fault.HasCode(err, fault.Config) { // fault.Config is tolerated, because the pod need not exist
 		return nil, err
 	}
 	// The data key ends in a random suffix. A hash of the URL would let anyone who sees the key test guesses of the password.
 	prefix := fmt.Sprintf("%s%d_", nodepod.SnapshotPrefix, ordinal)
-	if i := slices.Index(order.Followers(), ordinal); i >= 0 {
+	if i := slices.Index(layout.Followers(), ordinal); i >= 0 {
 		prefix = fmt.Sprintf("%sFOLLOWER%d_", nodepod.SnapshotPrefix, i)
 	}
 	snapshotURL := &secretURL{clients, prefix + strings.ToUpper(rand.String(8)), address}
 	for _, container := range []corev1.Container{runningContainer, workload.TemplateNodeContainer(statefulSet)} {
-		if nodepod.UsesWrapper(container) && !nodepod.MayHaveEnvVar(container, snapshotURL.dataKey) {
+		if nodepod.UsesWrapper(container) && !nodepod.MightHaveEnvVar(container, snapshotURL.dataKey) {
 			return nil, fault.New(fault.Config, "container %s of %s does not load Secret %s", container.Name, t.argumentValue, nodepod.SnapshotSecret)
 		}
 	}

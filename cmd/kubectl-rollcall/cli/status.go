@@ -49,10 +49,10 @@ type statusView struct {
 	censusErr error
 	// fallbackView is used if there is no census. It is the view of Rollcall's web dashboard, which is based on recent blocks.
 	fallbackView board.View
-	// diagnosis is the full diagnosis, which the text output uses. The exported field Diagnosis is its summary for JSON and YAML.
-	diagnosis *census.Diagnosis
-	caller    remedy.Caller
-	wide      bool // adds columns to the text
+	// fullDiagnosis is the full diagnosis, which the text output uses. The exported field Diagnosis is its summary for JSON and YAML.
+	fullDiagnosis *census.Diagnosis
+	caller        remedy.Caller
+	wide          bool // adds columns to the text
 }
 
 func (o *globalOptions) statusCommand() *cobra.Command {
@@ -95,7 +95,7 @@ and the diagnosis advise.`,
 					}
 				}
 				view.census, view.censusErr = live.Census(ctx, session, n)
-				view.diagnosis = cmp.Or(live.Diagnose(ctx, session, n, view.census, view.censusErr), live.DiagnoseCutOff(ctx, session, n, view.census))
+				view.fullDiagnosis = cmp.Or(live.Diagnose(ctx, session, n, view.census, view.censusErr), live.DiagnoseCutOff(ctx, session, n, view.census))
 				view.Failures = view.readFailures(ctx, explainer)
 				if view.census != nil {
 					view.StaleSettings = session.RestartChecker(view.census.NodeStates).StaleSettings(ctx)

@@ -5,7 +5,7 @@ import "io"
 // writeDiagnosisRows prints the likely cause of a chain halt, and the chain nodes grouped by their state. row prints one labeled line of the
 // output of the command status.
 func (view statusView) writeDiagnosisRows(w io.Writer, row func(label, text string)) {
-	diagnosis := view.diagnosis
+	diagnosis := view.fullDiagnosis
 	if diagnosis == nil {
 		return
 	}

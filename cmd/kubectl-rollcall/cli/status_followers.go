@@ -31,7 +31,7 @@ func (view statusView) liveFollowers() (followers []liveFollower) {
 		layout := observed.NodeStates.Layout
 		follower := liveFollower{Name: layout.Name(node.Ordinal), Cluster: layout.Cluster(node.Ordinal), Health: observed.Health(node)}
 		// On a halted chain, a failed follower can appear healthy, because it has the latest block. Only the diagnosis detects its failure.
-		if follower.Health.State != census.Down && view.diagnosis != nil && slices.Contains(view.diagnosis.FailedFollowers, follower.Name) {
+		if follower.Health.State != census.Down && view.fullDiagnosis != nil && slices.Contains(view.fullDiagnosis.FailedFollowers, follower.Name) {
 			follower.Health = census.Verdict{
 				State:   census.Down,
 				Reason:  census.ReasonStuck,
@@ -60,23 +60,23 @@ func (view statusView) writeFollowerRows(w io.Writer, row func(label, text strin
 
 // writeFollowers prints the table of all followers. If the chain nodes could not be queried, it prints their last recorded state.
 func (view statusView) writeFollowers(w io.Writer) error {
-	order := roster.LayoutOf(view.Network)
-	if len(order.Followers()) == 0 {
+	layout := roster.LayoutOf(view.Network)
+	if len(layout.Followers()) == 0 {
 		return nil
 	}
 	fmt.Fprintln(w)
 	table, yesNo := newTable(w), map[bool]string{true: "yes", false: "no"}
 	row := func(name, cluster, rest string) {
-		fmt.Fprintln(table, name+optionalColumn(order.IsMultiCluster(), cluster)+"\t"+rest)
+		fmt.Fprintln(table, name+optionalColumn(layout.IsMultiCluster(), cluster)+"\t"+rest)
 	}
 	if view.census == nil {
 		row("FOLLOWER", "CLUSTER", "FOLLOWED")
-		for _, ordinal := range order.Followers() {
+		for _, ordinal := range layout.Followers() {
 			followed := "-"
 			if follower := network.FollowerStatusOf(view.Network, ordinal); follower != nil {
 				followed = yesNo[follower.Following]
 			}
-			row(order.Name(ordinal), order.Cluster(ordinal), followed)
+			row(layout.Name(ordinal), layout.Cluster(ordinal), followed)
 		}
 		return table.Flush()
 	}

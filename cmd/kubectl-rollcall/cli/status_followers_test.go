@@ -40,7 +40,7 @@ func TestStatusShowsFollowers(t *testing.T) {
 	require.Regexp(t, `(?s)Follower +rpc: the pod is ready, but the node is not synced.*FOLLOWS`, statusText(t, p))
 	require.Contains(t, p.dashboardView().Detail, "Follower rpc does not follow the chain.")
 
-	p.diagnosis = &census.Diagnosis{FailedFollowers: []string{"sentry-1"}}
+	p.fullDiagnosis = &census.Diagnosis{FailedFollowers: []string{"sentry-1"}}
 	followers := p.withLiveValues().Live.Followers
 	require.True(t, followers[0].Following)
 	require.Equal(t, census.ReasonStuck, followers[1].Health.Reason)

@@ -85,7 +85,7 @@ func (view statusView) withLiveValues() statusView {
 	for _, suggested := range network.CurrentRemedies(view.Network) {
 		view.Remedies = append(view.Remedies, view.caller.Remedies(suggested.Reason, remedy.Command(suggested.RemedyAction).Advice())...)
 	}
-	if diagnosis := view.diagnosis; diagnosis != nil {
+	if diagnosis := view.fullDiagnosis; diagnosis != nil {
 		view.Diagnosis = &haltCause{diagnosis.Cause, diagnosis.Message, view.caller.Render(diagnosis.FullAdvice())}
 		view.Remedies = append(view.Remedies, view.caller.Remedies(string(diagnosis.Cause), diagnosis.FullAdvice())...)
 	}
@@ -106,14 +106,14 @@ func (view statusView) withLiveValues() statusView {
 		Validators: []liveValidator{},
 		Followers:  view.liveFollowers(),
 	}
-	order := roster.LayoutOf(view.liveNetwork())
+	layout := roster.LayoutOf(view.liveNetwork())
 	for _, v := range observed.Validators {
 		evaluated := evaluation.Get(v.Ordinal)
 		view.Live.Validators = append(view.Live.Validators, liveValidator{
-			Name: order.Name(v.Ordinal), Address: v.Identity.Address, State: v1alpha1.BondState(v.StakingRecord.Status),
+			Name: layout.Name(v.Ordinal), Address: v.Identity.Address, State: v1alpha1.BondState(v.StakingRecord.Status),
 			Power: v.Power(), Signing: evaluated.IsSigning(), Standing: evaluated.SigningState,
 			Health: evaluated.Finding.Verdict, Nodes: liveNodes(observed, v),
-			Cluster: order.Cluster(v.Ordinal), Unknown: observed.IsPodUnknown(v),
+			Cluster: layout.Cluster(v.Ordinal), Unknown: observed.IsPodUnknown(v),
 		})
 	}
 	return view

@@ -279,8 +279,8 @@ func (view statusView) writeValidatorTable(w io.Writer, n *v1alpha1.ValidatorNet
 	if view.census == nil {
 		signingHeading = "SIGNED"
 	}
-	order, signersUnknown := roster.LayoutOf(n), view.signersUnknown()
-	heading := "VALIDATOR" + optionalColumn(order.IsMultiCluster(), "CLUSTER") + "\tSTATE\t" + signingHeading + "\tPOWER\tJOINED\tLEFT\tADDRESS"
+	layout, signersUnknown := roster.LayoutOf(n), view.signersUnknown()
+	heading := "VALIDATOR" + optionalColumn(layout.IsMultiCluster(), "CLUSTER") + "\tSTATE\t" + signingHeading + "\tPOWER\tJOINED\tLEFT\tADDRESS"
 	if view.wide {
 		heading += "\tOPERATOR\tTX"
 	}
@@ -292,7 +292,7 @@ func (view statusView) writeValidatorTable(w io.Writer, n *v1alpha1.ValidatorNet
 		} else if signersUnknown && entry.Power > 0 {
 			signing = "?"
 		}
-		name := order.Name(int(entry.Ordinal)) + optionalColumn(order.IsMultiCluster(), order.Cluster(int(entry.Ordinal)))
+		name := layout.Name(int(entry.Ordinal)) + optionalColumn(layout.IsMultiCluster(), layout.Cluster(int(entry.Ordinal)))
 		row := fmt.Sprintf("%s\t%s\t%s\t%d\t%s\t%s\t%s", name, entry.State, signing, entry.Power,
 			heightOrDash(entry.JoinedHeight), heightOrDash(entry.LeftHeight), entry.Address)
 		if view.wide {

@@ -101,7 +101,7 @@ func (d dataSupplier) fillEmptyVolume(ctx context.Context) (*stateSync, error) {
 		d.log.Warn("state sync is impossible: replaying the chain from its genesis", "error", err)
 		return nil, nil
 	}
-	if !d.mayChooseStateSync() {
+	if !d.allowsOptionalStateSync() {
 		return nil, nil
 	}
 	return d.stateSyncIfFaster(ctx, siblings, 0), nil
@@ -116,7 +116,7 @@ func (d dataSupplier) replaceData(ctx context.Context, request nodeapi.ResyncReq
 		if err != nil {
 			return nil, err
 		}
-		expected := resync.ExpectedChain{ID: d.local.chainID, NodesAreOnlyPeers: d.config.Join.ChainID == "", Backends: backends}
+		expected := resync.ExpectedChain{ID: d.local.chainID, RPCNodesAreOnlyPeers: d.config.Join.ChainID == "", Backends: backends}
 		for _, host := range d.local.peerHosts {
 			expected.RPCNodes = append(expected.RPCNodes, rpcEndpointOf(host))
 		}

@@ -132,7 +132,7 @@ func (n localNode) usesPublicRPC() bool { return slices.ContainsFunc(n.peerHosts
 func isURL(host string) bool { return strings.Contains(host, "://") }
 
 // rpcClient returns an RPC client for the peers. Public RPC nodes get the client's settings for third-party endpoints
-// (see comet.WithWitnesses).
+// (see comet.WithThirdPartyNodes).
 func (n localNode) rpcClient() *comet.Client {
 	if !n.usesPublicRPC() {
 		return comet.New(comet.WithTimeout(requestTimeout))
@@ -141,7 +141,7 @@ func (n localNode) rpcClient() *comet.Client {
 	for _, host := range n.peerHosts {
 		endpoints = append(endpoints, rpcEndpointOf(host))
 	}
-	return comet.New(comet.WithWitnesses(endpoints...))
+	return comet.New(comet.WithThirdPartyNodes(endpoints...))
 }
 
 // searchForOtherSigner returns nil if a synced peer shows that no other process uses the key. It returns a fault.Refused error if

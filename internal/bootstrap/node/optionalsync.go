@@ -91,8 +91,8 @@ func (e syncEstimate) stateSyncTimeout() time.Duration {
 	return max(minStateSyncTime, e.replayTime) + 2*e.restoreTime
 }
 
-// mayChooseStateSync reports whether this start is allowed to use an optional state sync.
-func (d dataSupplier) mayChooseStateSync() bool {
+// allowsOptionalStateSync reports whether this start is allowed to use an optional state sync.
+func (d dataSupplier) allowsOptionalStateSync() bool {
 	if d.config.Join.ChainID != "" || !d.config.prefersFastestSync(d.log) {
 		return false
 	}
@@ -103,7 +103,7 @@ func (d dataSupplier) mayChooseStateSync() bool {
 // stateSyncInsteadOfReplay prepares an optional state sync for a volume that has chain data. It returns nil if the node
 // should replay the missing blocks.
 func (d dataSupplier) stateSyncInsteadOfReplay(ctx context.Context) *stateSync {
-	if !d.mayChooseStateSync() {
+	if !d.allowsOptionalStateSync() {
 		return nil
 	}
 	head, err := resync.ReadHead(d.config.Home)

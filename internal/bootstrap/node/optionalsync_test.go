@@ -142,13 +142,13 @@ func TestAPodTriesAnOptionalStateSyncOnceAndForALimitedTime(t *testing.T) {
 	c := Config{SettingsDir: t.TempDir(), MemoryDir: t.TempDir()}
 	write(t, filepath.Join(c.SettingsDir, nodeapi.SyncModeEntry), nodeapi.SyncFastest)
 	d := dataSupplier{config: c, log: discardLogger}
-	require.True(t, d.mayChooseStateSync())
+	require.True(t, d.allowsOptionalStateSync())
 
 	volume, err := resync.Open(t.TempDir(), discardLogger)
 	require.NoError(t, err)
 	optional := &optionalSync{timeout: estimateSync(0, 1, snapshot{height: 10_001}).stateSyncTimeout(), attemptFile: c.stateSyncAttemptFile()}
 	require.NoError(t, optional.begin())
-	require.False(t, d.mayChooseStateSync(), "the next container of this pod replays")
+	require.False(t, d.allowsOptionalStateSync(), "the next container of this pod replays")
 
 	sync := stateSync{volume: volume, optional: optional}
 	_, err = sync.checkProgress(sample{takenAt: optional.startedAt.Add(time.Minute)}, symptoms{}, c.Name)

@@ -123,7 +123,7 @@ func (p *progress) describeStall() string {
 		return ""
 	}
 	// A binary that is still busy with its startup gets more time, as long as the validator does not risk being jailed.
-	if p.startupTime == 0 && p.mayKeepStarting(timeout) {
+	if p.startupTime == 0 && p.deservesMoreStartupTime(timeout) {
 		return ""
 	}
 	return fmt.Sprintf("%s while its peers advanced from height %d to %d", problem, p.lastProgress.peerHeight, p.latest.peerHeight)

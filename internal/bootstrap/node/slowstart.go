@@ -39,11 +39,11 @@ type startActivity struct {
 	jailDeadline int64
 }
 
-// mayKeepStarting reports whether a chain binary whose RPC has not answered within timeout is allowed more time. The
+// deservesMoreStartupTime reports whether a chain binary whose RPC has not answered within timeout is allowed more time. The
 // binary gets more time until it has used neither the CPU nor the disk for timeout, or for timeout plus idleTimeout if
 // the jail deadline is known. Even a busy binary must stop early enough that a restart with the previous settings
 // finishes before the validator is jailed.
-func (p *progress) mayKeepStarting(timeout time.Duration) bool {
+func (p *progress) deservesMoreStartupTime(timeout time.Duration) bool {
 	if p.startActivity.jailDeadline > 0 {
 		// Reserve as many blocks as the chain commits during a restart with the previous settings.
 		blockTime := p.latest.takenAt.Sub(p.lastProgress.takenAt) / time.Duration(p.latest.peerHeight-p.lastProgress.peerHeight)

@@ -29,9 +29,9 @@ type ExpectedChain struct {
 	// UpgradeHeight is the height of the chain's last upgrade, or 0. If one of RPCNodes reports a later upgrade, the
 	// height of that upgrade is used instead.
 	UpgradeHeight int64
-	// NodesAreOnlyPeers is true if the node that gets the archive has no other peers than RPCNodes. One of RPCNodes
+	// RPCNodesAreOnlyPeers is true if the node that gets the archive has no other peers than RPCNodes. One of RPCNodes
 	// must then have the blocks that follow the archive.
-	NodesAreOnlyPeers bool
+	RPCNodesAreOnlyPeers bool
 	// Backends are the database backends that the node is configured for.
 	Backends join.Backends
 
@@ -122,7 +122,7 @@ func (c ExpectedChain) compareWithNodes(ctx context.Context, head Head, log *slo
 	case len(earliestHeights) == 0:
 		log.Warn("no node has confirmed the snapshot's last block", "height", head.Height)
 	case slices.Min(earliestHeights) <= head.Height+1: // a node has the blocks that follow
-	case c.NodesAreOnlyPeers:
+	case c.RPCNodesAreOnlyPeers:
 		return fault.New(fault.Config, "the snapshot ends at height %d, and no peer has the blocks below height %d",
 			head.Height, slices.Min(earliestHeights)).
 			WithAdvice("use a newer snapshot, or state sync")

@@ -130,7 +130,7 @@ func TestAnArchiveThatNoPeerCanContinue(t *testing.T) {
 	t.Cleanup(fakePrunedNode.Close)
 	of := ExpectedChain{ID: "a-1", RPCNodes: []chain.Endpoint{chain.Endpoint(fakePrunedNode.URL)}}
 	require.NoError(t, of.compareWithNodes(t.Context(), Head{Height: 90}, quiet), "other peers of a live network may have the blocks")
-	of.NodesAreOnlyPeers = true
+	of.RPCNodesAreOnlyPeers = true
 	require.ErrorContains(t, of.compareWithNodes(t.Context(), Head{Height: 90}, quiet), "no peer has the blocks below height 101")
 	require.NoError(t, of.compareWithNodes(t.Context(), Head{Height: 100}, quiet))
 }

@@ -113,12 +113,12 @@ func (pl Placement) DistributionBy(kind v1alpha1.DomainKind) Distribution {
 }
 
 // outcomeOfLosing returns the outcome of losing a domain with the given live power. The validators with an unknown
-// location could be in that domain too. MayStop reports whether a quorum remains without the given power.
+// location could be in that domain too. KeepsQuorumIfStopped reports whether a quorum remains without the given power.
 func (dist Distribution) outcomeOfLosing(live int64) LossOutcome {
 	switch power := (quorum.Power{Total: dist.Total, Live: dist.Live}); {
-	case !power.MayStop(live):
+	case !power.KeepsQuorumIfStopped(live):
 		return ChainHalts
-	case !power.MayStop(live + dist.Unlocated.Live):
+	case !power.KeepsQuorumIfStopped(live + dist.Unlocated.Live):
 		return OutcomeUnknown
 	}
 	return ChainContinues

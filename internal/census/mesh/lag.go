@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 )
 
 // This file finds chain nodes that are connected to their peers, but relay no votes. CometBFT relays only the votes
@@ -29,7 +29,7 @@ func (m Mesh) isLagging(ordinal int, neighbors []int) bool {
 	isFarAhead := func(neighbor int) bool {
 		return m[neighbor].Head.Height > head.Height+lagBlocks && m[neighbor].Head.Time.Sub(head.Time) > lagTime
 	}
-	return hasReportedHead && !m[ordinal].willSync && !control.Disabled("lagging-relay") && slices.ContainsFunc(neighbors, isFarAhead)
+	return hasReportedHead && !m[ordinal].willSync && !guardswitch.DisabledByTest("lagging-relay") && slices.ContainsFunc(neighbors, isFarAhead)
 }
 
 // AssumingAllSynced returns the mesh as it will be when the syncing nodes have caught up.

@@ -36,32 +36,32 @@ func PersistDataAdvice(vnet *v1alpha1.ValidatorNetwork, name string) remedy.Advi
 		remedy.MountVolume.WithText("mount the volume at the node's home directory"), AcceptDataLossCommand(vnet, name))
 }
 
-// dataMove describes one restart: from is where the old pod keeps the data, and to is where the new pod expects it. The
+// dataLocations describes one restart: from is where the old pod keeps the data, and to is where the new pod expects it. The
 // two are usually the same, and nothing is copied.
-type dataMove struct{ from, to storage }
+type dataLocations struct{ from, to storage }
 
 // keepsDataBySpec reports whether the specs alone show that the new pod finds the data.
-func (m dataMove) keepsDataBySpec() bool {
+func (m dataLocations) keepsDataBySpec() bool {
 	return m.from.persistence == persistent && m.to.persistence == persistent && m.from.layout == m.to.layout
 }
 
-func (c Checker) dataMoveOf(ctx context.Context, ordinal int, fromRevision, toRevision string) (dataMove, error) {
+func (c Checker) dataLocationsOf(ctx context.Context, ordinal int, fromRevision, toRevision string) (dataLocations, error) {
 	before, err := c.PodFromRevision(ctx, ordinal, cmp.Or(fromRevision, toRevision))
 	if err != nil {
-		return dataMove{}, err
+		return dataLocations{}, err
 	}
 	after, err := c.PodFromRevision(ctx, ordinal, toRevision)
 	if err != nil {
-		return dataMove{}, err
+		return dataLocations{}, err
 	}
 	claims := c.NodeStates.ByOrdinal[ordinal].VolumeClaimNames
-	return dataMove{storageOf(before, claims), storageOf(after, claims)}, nil
+	return dataLocations{storageOf(before, claims), storageOf(after, claims)}, nil
 }
 
 // storageStatusOf returns what earlier restarts have shown about the same pair of data locations. The entry's Layout is
 // a hash that identifies the pair. The result is empty if no evidence is needed, because the data is on a persistent
 // volume, and both pods start with Rollcall's wrapper rollcall-node and not with a script that could delete the data.
-func (c Checker) storageStatusOf(move dataMove) v1alpha1.StorageStatus {
+func (c Checker) storageStatusOf(move dataLocations) v1alpha1.StorageStatus {
 	if move.keepsDataBySpec() && move.from.startedByRollcallNode && move.to.startedByRollcallNode {
 		return v1alpha1.StorageStatus{}
 	}
@@ -83,7 +83,7 @@ func (c Checker) storageStatusOf(move dataMove) v1alpha1.StorageStatus {
 func (c Checker) StorageStatus(
 	ctx context.Context, ordinal int, fromRevision, toRevision string,
 ) (record v1alpha1.StorageStatus, isSettled bool, err error) {
-	move, err := c.dataMoveOf(ctx, ordinal, fromRevision, toRevision)
+	move, err := c.dataLocationsOf(ctx, ordinal, fromRevision, toRevision)
 	if err != nil {
 		return record, true, err
 	}
@@ -97,11 +97,11 @@ func (in *checkInput) checkDataSurvives(ctx context.Context) (Result, error) {
 	if in.nodeState.Pod == nil {
 		return Result{}, nil
 	}
-	move, err := in.dataMoveOf(ctx, in.Ordinal, in.nodeState.PodRevision, in.Revision)
+	move, err := in.dataLocationsOf(ctx, in.Ordinal, in.nodeState.PodRevision, in.Revision)
 	if err != nil {
 		return Result{}, err
 	}
-	name, sameLocation := in.NodeStates.Layout.Name(in.Ordinal), dataMove{move.from, move.from}
+	name, sameLocation := in.NodeStates.Layout.Name(in.Ordinal), dataLocations{move.from, move.from}
 	// If the current location is known to lose data, judge the restart by that location, even if the new template has
 	// corrected the mount. The correction alone does not bring the data to the new mount. Another node may have passed
 	// the same restart only because a user had copied its data there first, so its success proves nothing for this
@@ -137,7 +137,7 @@ func (in *checkInput) checkDataSurvives(ctx context.Context) (Result, error) {
 }
 
 // isKnownToSurvive reports whether an earlier restart shows that this pod's data survives the move.
-func (in *checkInput) isKnownToSurvive(move dataMove) bool {
+func (in *checkInput) isKnownToSurvive(move dataLocations) bool {
 	record := in.storageStatusOf(move)
 	// KeptSince is the creation time of a pod that found its predecessor's data, and LostBy names a node that lost its
 	// data. If both are set, the cause of the loss was fixed in between, and pods older than KeptSince are still at

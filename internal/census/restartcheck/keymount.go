@@ -49,7 +49,7 @@ func (in *checkInput) checkKeyMount(ctx context.Context) (Result, error) {
 	if err != nil || in.mountsKey(nextPod, in.Ordinal) {
 		return Result{}, err
 	}
-	previous, err := in.previousPod(ctx)
+	previous, err := in.podFromPreviousRevision(ctx)
 	if err != nil {
 		return Result{}, err
 	}
@@ -96,9 +96,9 @@ func (in *checkInput) mountsOtherKey(pod *corev1.Pod) bool {
 	return false
 }
 
-// previousPod returns a pod built from the revision that the node runs now or, if it has no pod, from the last revision
+// podFromPreviousRevision returns a pod built from the revision that the node runs now or, if it has no pod, from the last revision
 // that worked for it. The result is nil if there is no such revision, or if it was deleted.
-func (in *checkInput) previousPod(ctx context.Context) (*corev1.Pod, error) {
+func (in *checkInput) podFromPreviousRevision(ctx context.Context) (*corev1.Pod, error) {
 	revision := cmp.Or(in.nodeState.PodRevision, in.Network.Status.ProvenRevisions[in.NodeStates.Layout.Name(in.Ordinal)])
 	if revision == "" {
 		return nil, nil

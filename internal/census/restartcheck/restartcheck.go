@@ -28,7 +28,7 @@ type CheckName string
 // The names of the checks.
 const (
 	DataCheck              CheckName = "data directory"     // whether the chain data outlives the pod
-	OwnerCheck             CheckName = "workload owner"     // whether a Kubernetes operator controls the workload
+	WorkloadOwnerCheck     CheckName = "workload owner"     // whether a Kubernetes operator controls the workload
 	ReplacementCheck       CheckName = "pod replacement"    // whether the old pod stops before the new pod starts
 	UnguardedRestartsCheck CheckName = "unguarded restarts" // whether Kubernetes restarts the pod without Rollcall's quorum check
 	ReferencesCheck        CheckName = "references"         // whether the ConfigMaps, Secrets and claims of the new pod exist
@@ -37,7 +37,7 @@ const (
 	AdmissionCheck         CheckName = "pod creation"       // whether the API server would admit the new pod
 	RollbackCheck          CheckName = "rollback"           // whether the previous revision could be restored
 	LivenessCheck          CheckName = "liveness probe"     // whether the probes leave time for a slow start
-	VolumeOwnerCheck       CheckName = "volume ownership"   // whether fsGroup makes the kubelet change the owner of every file
+	VolumeOwnershipCheck   CheckName = "volume ownership"   // whether fsGroup makes the kubelet change the owner of every file
 	PullPolicyCheck        CheckName = "pull policy"        // whether the pod can start without its image registry
 	DigestsCheck           CheckName = "image digests"      // whether an image tag has the same digest on all nodes
 )
@@ -52,14 +52,14 @@ var checks = []struct {
 }{
 	{DataCheck, (*checkInput).checkDataSurvives, "the chain data outlives the pods", true},
 	{ReplacementCheck, (*checkInput).checkPodReplacement, "", true},
-	{OwnerCheck, (*checkInput).checkWorkloadOwner, "no operator controls the StatefulSets", true},
+	{WorkloadOwnerCheck, (*checkInput).checkWorkloadOwner, "no operator controls the StatefulSets", true},
 	{ReferencesCheck, (*checkInput).checkReferences, "the objects that new pods need exist", true},
 	{KeyMountCheck, (*checkInput).checkKeyMount, "", true},
 	{SchedulingCheck, (*checkInput).checkScheduling, "a Kubernetes node would accept each new pod", true},
 	{AdmissionCheck, (*checkInput).checkPodAdmission, "", true},
 	{RollbackCheck, (*checkInput).checkRollback, "nothing prevents a rollback", true},
 	{LivenessCheck, (*checkInput).checkLivenessProbe, "no probe would interrupt a migration", false},
-	{VolumeOwnerCheck, (*checkInput).checkVolumeOwnership, "", false},
+	{VolumeOwnershipCheck, (*checkInput).checkVolumeOwnership, "", false},
 	{PullPolicyCheck, (*checkInput).checkPullPolicy, "", false},
 	{UnguardedRestartsCheck, (*checkInput).checkUnguardedRestarts, "", false},
 	{DigestsCheck, (*checkInput).checkImageDigests, "nodes with the same image have the same digest", false},

@@ -9,8 +9,8 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/rollcall-dev/rollcall/internal/census"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/schedule"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
@@ -42,7 +42,7 @@ func (in *checkInput) checkScheduling(ctx context.Context) (Result, error) {
 	}
 	// The rest is the safety check that a running pod is not deleted if its replacement would stay Pending. Only a test
 	// can disable it.
-	if pod == nil || pod.Spec.NodeName == "" || control.Disabled("restart-schedulable") {
+	if pod == nil || pod.Spec.NodeName == "" || guardswitch.DisabledByTest("restart-schedulable") {
 		return Result{}, nil
 	}
 	hasAutoscaler := in.Network.Annotations[schedule.AutoscalerAnnotation] == "true"

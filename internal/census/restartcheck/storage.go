@@ -67,8 +67,8 @@ func homeOf(container corev1.Container) string {
 	return homes[0]
 }
 
-// mayMoveData reports whether a command or a variable of a pod may put the data outside the home directory.
-func mayMoveData(pod *corev1.Pod) bool {
+// mightRelocateData reports whether a command or a variable of a pod may put the data outside the home directory.
+func mightRelocateData(pod *corev1.Pod) bool {
 	return slices.ContainsFunc(slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers), func(c corev1.Container) bool {
 		return dataRelocationPattern.MatchString(nodepod.CommandLine(c)) || slices.ContainsFunc(c.Env, func(e corev1.EnvVar) bool {
 			return dataRelocationPattern.MatchString(e.Name)
@@ -104,7 +104,7 @@ func storageOf(pod *corev1.Pod, claims []string) storage {
 	switch mount := nodepod.MountOf(container, dataDir); {
 	case len(persistentMounts) == 0:
 		result.persistence, result.problem = ephemeral, "container "+container.Name+" mounts no persistent volume"
-	case home == "" || mayMoveData(pod): // the location is undetermined
+	case home == "" || mightRelocateData(pod): // the location is undetermined
 	case slices.Contains(persistentMounts, mount.MountPath):
 		result.persistence, result.layout = persistent, path.Join(mount.Name, mount.SubPath,
 			mount.SubPathExpr, strings.TrimPrefix(dataDir, mount.MountPath))

@@ -66,8 +66,8 @@ var (
 type Client struct {
 	http              *http.Client
 	timeout           time.Duration
-	thirdPartyNodes   []chain.Endpoint // nodes that third parties may operate; see WithWitnesses
-	nonValidatorNodes []chain.Endpoint // the user's own nodes that are not validators, such as sentries; see WithFollowers
+	thirdPartyNodes   []chain.Endpoint // nodes that third parties may operate; see WithThirdPartyNodes
+	nonValidatorNodes []chain.Endpoint // the user's own nodes that are not validators, such as sentries; see WithNonValidatorNodes
 	chainID           string           // if set, commits from a third-party node must belong to this chain
 
 	sets            *cache[string, []typedMember]           // validator sets by validators_hash

@@ -66,7 +66,7 @@ func TestRecordedAnswersParse(t *testing.T) {
 	require.Equal(t, "recorded-1", node.ChainID)
 	require.Positive(t, node.Height)
 	require.EqualValues(t, 100, node.VotingPower)
-	peers, err := parseNetInfo(result(t, "net_info"))
+	peers, err := parsePeerCount(result(t, "net_info"))
 	require.NoError(t, err)
 	require.Positive(t, peers)
 	set, err := parseValidators(result(t, "validators"))
@@ -93,7 +93,7 @@ func TestIncompleteOrSenselessAnswersAreRefused(t *testing.T) {
 	t.Parallel()
 	parsers := map[string]func([]byte) error{
 		"status":     func(b []byte) error { _, err := parseStatus(b); return err },
-		"net_info":   func(b []byte) error { _, err := parseNetInfo(b); return err },
+		"net_info":   func(b []byte) error { _, err := parsePeerCount(b); return err },
 		"validators": func(b []byte) error { _, err := parseValidators(b); return err },
 		"commit":     func(b []byte) error { _, err := parseCommit(b); return err },
 		"query":      func(b []byte) error { _, err := parseQuery(b); return err },
@@ -463,7 +463,7 @@ func FuzzParsers(f *testing.F) {
 		if n, err := parseStatus(raw); err == nil && (n.Height < 0 || n.VotingPower < 0 || n.ChainID == "") {
 			t.Fatalf("%+v", n)
 		}
-		_, _ = parseNetInfo(raw)
+		_, _ = parsePeerCount(raw)
 		if p, err := parseValidators(raw); err == nil {
 			for _, m := range p.members {
 				if m.Power <= 0 || m.Power > maxPower || len(m.Address) != 2*addressLen {

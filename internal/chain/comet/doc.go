@@ -17,7 +17,7 @@
 //
 // Everything else is taken on trust. A header is not checked against the signed block ID, so a node
 // can misreport which validator set a block has, or report a validator as absent. Query several nodes that you operate.
-// A Client retries only requests to third-party nodes; see WithWitnesses.
+// A Client retries only requests to third-party nodes; see WithThirdPartyNodes.
 package comet
 
 // ChangeDelay is the number of blocks after which a validator update takes effect. Updates that the

@@ -57,7 +57,7 @@ func (c *Client) Node(ctx context.Context, endpoint chain.Endpoint) (chain.Node,
 				peerCount, links = len(list), &chain.PeerConnections{Peers: list}
 				return nil
 			}
-			peerCount, err = parseNetInfo(raw)
+			peerCount, err = parsePeerCount(raw)
 			return err
 		})
 	}()

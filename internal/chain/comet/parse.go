@@ -213,8 +213,8 @@ func parsePhase(raw []byte) (chain.ConsensusPhase, error) {
 	return chain.PhaseDeciding, nil
 }
 
-// parseNetInfo returns the number of peers in the response of net_info.
-func parseNetInfo(raw []byte) (int, error) {
+// parsePeerCount returns the number of peers in the response of net_info.
+func parsePeerCount(raw []byte) (int, error) {
 	var response struct {
 		Peers *nonNegativeInt `json:"n_peers"`
 	}

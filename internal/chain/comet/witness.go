@@ -27,16 +27,16 @@ var ErrRateLimited = errors.New("HTTP status 429")
 
 var _ chain.NodeSelector = (*Nodes)(nil)
 
-// WithWitnesses marks endpoints as nodes that a third party might operate. The client requests their commits one at a
+// WithThirdPartyNodes marks endpoints as nodes that a third party might operate. The client requests their commits one at a
 // time, and does not query their peers. It retries a request after a rate limit, and when a load balancer has chosen a
 // backend that is behind.
-func WithWitnesses(endpoints ...chain.Endpoint) Option {
+func WithThirdPartyNodes(endpoints ...chain.Endpoint) Option {
 	return func(c *Client) { c.thirdPartyNodes = slices.Clone(endpoints) }
 }
 
-// WithFollowers marks endpoints as the user's own full nodes that are not validators. Nodes.TryEndpoints skips such a
+// WithNonValidatorNodes marks endpoints as the user's own full nodes that are not validators. Nodes.TryEndpoints skips such a
 // node if it is on another chain, instead of failing.
-func WithFollowers(endpoints ...chain.Endpoint) Option {
+func WithNonValidatorNodes(endpoints ...chain.Endpoint) Option {
 	return func(c *Client) { c.nonValidatorNodes = slices.Clone(endpoints) }
 }
 

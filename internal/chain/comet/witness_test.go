@@ -36,7 +36,7 @@ func fakeProvider(t *testing.T, first func(http.ResponseWriter)) (n *Nodes, e ch
 	}))
 	t.Cleanup(server.Close)
 	e = chain.Endpoint(server.URL)
-	n, err := NewNodes("recorded-1", []chain.Endpoint{e}, 0, WithWitnesses(e))
+	n, err := NewNodes("recorded-1", []chain.Endpoint{e}, 0, WithThirdPartyNodes(e))
 	require.NoError(t, err)
 	commit, err := parseCommit(result(t, "commit"))
 	require.NoError(t, err)
@@ -84,7 +84,7 @@ func TestQueriesSkipAFollowerOnAnotherChain(t *testing.T) {
 	t.Parallel()
 	other := newFakeNode(t, map[string]string{"status": strings.ReplaceAll(recorded(t, "status"), "recorded-1", "other-1")})
 	own := newFakeNode(t, map[string]string{"status": recorded(t, "status")})
-	n, err := NewNodes("recorded-1", []chain.Endpoint{other.Endpoint, own.Endpoint}, 0, WithFollowers(other.Endpoint))
+	n, err := NewNodes("recorded-1", []chain.Endpoint{other.Endpoint, own.Endpoint}, 0, WithNonValidatorNodes(other.Endpoint))
 	require.NoError(t, err)
 	require.NoError(t, n.tryEach(t.Context(), func(context.Context, chain.Endpoint) error { return nil }))
 }

@@ -160,7 +160,7 @@ func (a *Adapter) keyAndPower(validatorKeys keys.Validator, amount string) (ed25
 }
 
 // Unstake implements chain.Adapter.
-func (a *Adapter) Unstake(ctx context.Context, request chain.UnstakeRequest) (chain.Receipt, error) {
+func (a *Adapter) Unstake(ctx context.Context, request chain.OperatorRequest) (chain.Receipt, error) {
 	id, err := a.Identity(request.Keys)
 	if err != nil {
 		return chain.Receipt{}, err
@@ -169,7 +169,7 @@ func (a *Adapter) Unstake(ctx context.Context, request chain.UnstakeRequest) (ch
 }
 
 // Unjail implements chain.Adapter, and always refuses, because kvstore jails no validator.
-func (a *Adapter) Unjail(context.Context, chain.UnstakeRequest) (chain.Receipt, error) {
+func (a *Adapter) Unjail(context.Context, chain.OperatorRequest) (chain.Receipt, error) {
 	return chain.Receipt{}, fault.New(fault.Refused, "chain %s does not jail validators, so it does not support unjail", a.ChainID())
 }
 

@@ -52,7 +52,7 @@ func TestAChainThatMakesBlocksOnlyForTransactions(t *testing.T) {
 	staked, err := a.Stake(t.Context(), chain.StakeRequest{Keys: n.Validator(2), Amount: "1"})
 	require.NoError(t, err)
 	require.True(t, staked.Sent)
-	left, err := a.Unstake(t.Context(), chain.UnstakeRequest{Keys: n.Validator(2)})
+	left, err := a.Unstake(t.Context(), chain.OperatorRequest{Keys: n.Validator(2)})
 	require.NoError(t, err)
 	require.True(t, left.Sent)
 }
@@ -83,13 +83,13 @@ func TestChangesThatWouldStopTheChainAreNotSent(t *testing.T) {
 		alive()
 	})
 	t.Run("the removal of one that isn't in the set", func(t *testing.T) {
-		r, err := a.Unstake(ctx, chain.UnstakeRequest{Keys: other, Origin: stake(other, "0").Origin})
+		r, err := a.Unstake(ctx, chain.OperatorRequest{Keys: other, Origin: stake(other, "0").Origin})
 		require.NoError(t, err)
 		require.False(t, r.Sent)
 		alive()
 	})
 	t.Run("the removal of the last one", func(t *testing.T) {
-		_, err := a.Unstake(ctx, chain.UnstakeRequest{Keys: only, Origin: stake(only, "0").Origin})
+		_, err := a.Unstake(ctx, chain.OperatorRequest{Keys: only, Origin: stake(only, "0").Origin})
 		require.True(t, fault.HasCode(err, fault.Refused), "%v", err)
 		require.ErrorContains(t, err, "the last validator in the set")
 		alive()
@@ -117,7 +117,7 @@ func TestChangesThatWouldStopTheChainAreNotSent(t *testing.T) {
 		alive()
 	})
 	t.Run("a validator that goes and comes in the same moment", func(t *testing.T) {
-		r, err := a.Unstake(ctx, chain.UnstakeRequest{Keys: other})
+		r, err := a.Unstake(ctx, chain.OperatorRequest{Keys: other})
 		require.NoError(t, err)
 		require.True(t, r.Sent)
 		again, err := a.Stake(ctx, chain.StakeRequest{Keys: other, Amount: "1"})

@@ -56,12 +56,12 @@ func (c *ConsensusOnlyAdapter) Stake(ctx context.Context, request chain.StakeReq
 }
 
 // Unstake implements chain.Adapter, and always refuses.
-func (*ConsensusOnlyAdapter) Unstake(context.Context, chain.UnstakeRequest) (chain.Receipt, error) {
+func (*ConsensusOnlyAdapter) Unstake(context.Context, chain.OperatorRequest) (chain.Receipt, error) {
 	return chain.Receipt{}, chain.StakelessChainError("unstake a validator")
 }
 
 // Unjail implements chain.Adapter, and always refuses.
-func (*ConsensusOnlyAdapter) Unjail(context.Context, chain.UnstakeRequest) (chain.Receipt, error) {
+func (*ConsensusOnlyAdapter) Unjail(context.Context, chain.OperatorRequest) (chain.Receipt, error) {
 	return chain.Receipt{}, chain.StakelessChainError("unjail a validator")
 }
 

@@ -158,8 +158,8 @@ func (s *suite) stakeRequest(validator keys.Validator) chain.StakeRequest {
 	}
 }
 
-func (s *suite) unstakeRequest(validator keys.Validator) chain.UnstakeRequest {
-	return chain.UnstakeRequest{Keys: validator, Origin: chain.Origin{Token: 7, Run: "conformance"}}
+func (s *suite) unstakeRequest(validator keys.Validator) chain.OperatorRequest {
+	return chain.OperatorRequest{Keys: validator, Origin: chain.Origin{Token: 7, Run: "conformance"}}
 }
 
 func (s *suite) identity(t *testing.T, validator keys.Validator) chain.Identity {
@@ -189,7 +189,7 @@ func (s *suite) mustStake(
 }
 
 func (s *suite) mustUnstake(
-	t *testing.T, unstake func(context.Context, chain.UnstakeRequest) (chain.Receipt, error), request chain.UnstakeRequest,
+	t *testing.T, unstake func(context.Context, chain.OperatorRequest) (chain.Receipt, error), request chain.OperatorRequest,
 ) chain.Receipt {
 	t.Helper()
 	receipt, err := unstake(t.Context(), request)

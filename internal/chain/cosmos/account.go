@@ -186,8 +186,8 @@ func (a *Adapter) checkWalletAddress(ctx context.Context, endpoint chain.Endpoin
 			"use secp256k1 only if the account has a Cosmos key")
 }
 
-// keyTypes returns the type URLs of all public key types that a chain has registered.
-func (a *Adapter) keyTypes(ctx context.Context, endpoint chain.Endpoint) ([]string, error) {
+// registeredKeyTypes returns the type URLs of all public key types that a chain has registered.
+func (a *Adapter) registeredKeyTypes(ctx context.Context, endpoint chain.Endpoint) ([]string, error) {
 	request := message(nil).addString(fieldImplementationsInterface, "cosmos.crypto.PubKey")
 	names, _, err := queryAs(ctx, a, endpoint, pathListImplementations, request, atLatestHeight, func(raw []byte) (names []string, err error) {
 		err = forEachField(raw, func(f field) error {
@@ -205,20 +205,20 @@ func isEthereumKey(name string) bool { return strings.HasSuffix(name, ethereumKe
 
 // hasEthereumKeys reports whether a chain supports Ethereum-style keys.
 func (a *Adapter) hasEthereumKeys(ctx context.Context, endpoint chain.Endpoint) (bool, error) {
-	names, err := a.keyTypes(ctx, endpoint)
+	names, err := a.registeredKeyTypes(ctx, endpoint)
 	if fault.HasCode(err, fault.Chain) { // without the reflection service, guess from the coin type
 		return a.coinType == ethereumCoinType, nil
 	}
 	return slices.ContainsFunc(names, isEthereumKey), err
 }
 
-// keyType returns the type URL of the operators' public keys. For Ethereum-style keys it depends on
+// operatorKeyTypeURL returns the type URL of the operators' public keys. For Ethereum-style keys it depends on
 // the chain's EVM module, so it is queried.
-func (a *Adapter) keyType(ctx context.Context, endpoint chain.Endpoint) (string, error) {
+func (a *Adapter) operatorKeyTypeURL(ctx context.Context, endpoint chain.Endpoint) (string, error) {
 	if !a.usesEthereumKeys {
 		return urlSecp256k1, nil
 	}
-	names, err := a.keyTypes(ctx, endpoint)
+	names, err := a.registeredKeyTypes(ctx, endpoint)
 	if err != nil {
 		return "", err
 	}

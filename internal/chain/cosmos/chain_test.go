@@ -86,8 +86,8 @@ func (l live) stakeRequest(i int) chain.StakeRequest {
 	return chain.StakeRequest{Keys: l.Validator(i), Moniker: fmt.Sprintf("validator-%d", i), Amount: stakeAmount, Origin: origin(i)}
 }
 
-func (l live) unstakeRequest(i int) chain.UnstakeRequest {
-	return chain.UnstakeRequest{Keys: l.Validator(i), Origin: origin(i)}
+func (l live) unstakeRequest(i int) chain.OperatorRequest {
+	return chain.OperatorRequest{Keys: l.Validator(i), Origin: origin(i)}
 }
 
 func origin(i int) chain.Origin {
@@ -373,7 +373,7 @@ func TestAccountThatManyUseAtOnce(t *testing.T) {
 		for i := range errs {
 			wg.Go(func() {
 				_, errs[i] = l.transact(ctx, op, func(context.Context, chain.Endpoint) (plannedTx, error) { return send, nil },
-					l.sender(op, chain.Origin{Run: fmt.Sprint("payer ", i)}))
+					l.sendingExecutor(op, chain.Origin{Run: fmt.Sprint("payer ", i)}))
 			})
 		}
 		r, err := l.Stake(ctx, l.stakeRequest(3))
@@ -440,7 +440,7 @@ func TestRefusalsBeforeSending(t *testing.T) {
 	record, err := l.Record(ctx, id)
 	require.NoError(t, err)
 	require.True(t, record.Foreign)
-	_, err = l.Unstake(ctx, chain.UnstakeRequest{Keys: swapped})
+	_, err = l.Unstake(ctx, chain.OperatorRequest{Keys: swapped})
 	require.True(t, fault.HasCode(err, fault.Refused), "%v", err)
 
 	other := l.with(map[string]string{"denom": "ucoin"})
@@ -731,7 +731,7 @@ func TestOthersHaveDelegatedAndTheStakeWasSlashed(t *testing.T) {
 	delegate := message(nil).addString(1, friend.account).addString(2, l.identity(2).Operator).addMessage(3, coin("stake", big.NewInt(odd)))
 	_, err = l.transact(ctx, friend, func(context.Context, chain.Endpoint) (plannedTx, error) {
 		return plannedTx{messageNames: "MsgDelegate", msgs: []message{packAny(urlDelegate, delegate)}}, nil
-	}, l.sender(friend, origin(3)))
+	}, l.sendingExecutor(friend, origin(3)))
 	require.NoError(t, err)
 
 	status(chain.Jailed) // its node doesn't run
@@ -788,7 +788,7 @@ func TestJailAndTombstone(t *testing.T) {
 	for name, err := range map[string]error{
 		"preflight": l.Preflight(ctx, l.stakeRequest(2)),
 		"stake":     second(l.Stake(ctx, l.stakeRequest(2))),
-		"unjail":    second(l.Unjail(ctx, chain.UnstakeRequest{Keys: twin})),
+		"unjail":    second(l.Unjail(ctx, chain.OperatorRequest{Keys: twin})),
 	} {
 		require.True(t, fault.HasCode(err, fault.Refused), "%s: %v", name, err)
 		require.ErrorContains(t, err, "tombstoned")

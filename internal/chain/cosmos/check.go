@@ -33,7 +33,7 @@ func (a *Adapter) Check(ctx context.Context, validators []chain.Identity) error 
 		if err != nil {
 			return err
 		}
-		if _, err := a.keyType(ctx, endpoint); err != nil {
+		if _, err := a.operatorKeyTypeURL(ctx, endpoint); err != nil {
 			return err
 		}
 		problems, err := a.checkPrefixes(ctx, endpoint, staking.records)

@@ -134,7 +134,7 @@ func TestWhichAccountGetsMoneyOnAChainWithEthereumAccounts(t *testing.T) {
 			a := adapterWith(t, options, f)
 			id, err := a.Identity(mustValidator(t, hardhat))
 			require.NoError(t, err)
-			r := chain.UnstakeRequest{Keys: mustValidator(t, hardhat)}
+			r := chain.OperatorRequest{Keys: mustValidator(t, hardhat)}
 			errs := map[string]error{
 				"preflight": a.Preflight(t.Context(), request(t, hardhat)), "stake": second(a.Stake(t.Context(), request(t, hardhat))),
 				"check": a.Check(t.Context(), []chain.Identity{id}), "unstake": second(a.Unstake(t.Context(), r)), "unjail": second(a.Unjail(t.Context(), r)),

@@ -87,7 +87,7 @@ func (a *Adapter) Fund(ctx context.Context, request FundRequest) (chain.Receipt,
 	if err != nil {
 		return chain.Receipt{}, err
 	}
-	return a.transact(ctx, funder, a.fundPlanner(funder, request), a.sender(funder, request.Origin))
+	return a.transact(ctx, funder, a.fundPlanner(funder, request), a.sendingExecutor(funder, request.Origin))
 }
 
 func (a *Adapter) fundPlanner(funder operator, request FundRequest) txPlanner {

@@ -47,7 +47,7 @@ func (a *Adapter) planStake(ctx context.Context, endpoint chain.Endpoint, op ope
 	switch {
 	case state.signing.tombstoned:
 		return plannedTx{}, tombstonedError(op)
-	case state.hasOtherKey(op.identity()):
+	case state.hasOtherConsensusKey(op.identity()):
 		return plannedTx{}, otherKeyError(op)
 	case state.record == nil:
 		return a.planCreate(ctx, endpoint, state, op, request, amount)
@@ -167,7 +167,7 @@ func (a *Adapter) planUnstake(ctx context.Context, endpoint chain.Endpoint, op o
 				a.powerReduction, a.denom, op.account)
 	case state.selfDelegation.Sign() == 0:
 		return noTxNeeded("validator %s has no self-delegation left", op.valoper), nil
-	case state.hasOtherKey(op.identity()):
+	case state.hasOtherConsensusKey(op.identity()):
 		return plannedTx{}, otherKeyError(op)
 	case !state.record.jailed && state.record.minSelfDelegation.Sign() == 0 &&
 		a.tokensToPower(new(big.Int).Sub(state.record.tokens, state.selfDelegation)) > 0:
@@ -225,7 +225,7 @@ func (a *Adapter) planUnjail(ctx context.Context, endpoint chain.Endpoint, op op
 		return plannedTx{}, tombstonedError(op)
 	case state.record == nil || state.leftVoluntarily():
 		return plannedTx{}, fault.New(fault.Refused, "validator %s is unstaked, not jailed", op.valoper).WithAdvice("stake the validator instead")
-	case state.hasOtherKey(op.identity()):
+	case state.hasOtherConsensusKey(op.identity()):
 		return plannedTx{}, otherKeyError(op)
 	case !state.record.jailed:
 		return noTxNeeded("validator %s is not jailed", op.valoper), nil

@@ -38,7 +38,7 @@ func (a *Adapter) Preview(ctx context.Context, tx chain.PlannedTx) error {
 	default:
 		return fmt.Errorf("unknown effect %q", tx.Kind)
 	}
-	_, err = previewAdapter.transact(ctx, op, planTx, previewAdapter.simulator(op, chain.Origin{}))
+	_, err = previewAdapter.transact(ctx, op, planTx, previewAdapter.simulatingExecutor(op, chain.Origin{}))
 	if errors.Is(err, errWouldAwaitJailEnd) {
 		return nil
 	}

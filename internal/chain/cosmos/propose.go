@@ -136,7 +136,7 @@ func (a *Adapter) Propose(ctx context.Context, request chain.ProposeRequest) (ch
 	if err != nil {
 		return chain.Receipt{}, err
 	}
-	return a.transact(ctx, op, a.proposalPlanner(op, request), a.sender(op, request.Origin))
+	return a.transact(ctx, op, a.proposalPlanner(op, request), a.sendingExecutor(op, request.Origin))
 }
 
 func (a *Adapter) proposalPlanner(op operator, request chain.ProposeRequest) txPlanner {
@@ -158,7 +158,7 @@ func (a *Adapter) proposalPlanner(op operator, request chain.ProposeRequest) txP
 				return err
 			},
 			func() (err error) {
-				scheduled, _, err = queryAs(ctx, a, endpoint, pathUpgrade, nil, acc.height, parseUpgrade)
+				scheduled, _, err = queryAs(ctx, a, endpoint, pathCurrentPlan, nil, acc.height, parseCurrentPlanResponse)
 				return err
 			},
 		)
@@ -219,7 +219,7 @@ func (a *Adapter) Vote(ctx context.Context, request chain.VoteRequest) (chain.Re
 	}
 	return a.transact(ctx, op, func(ctx context.Context, endpoint chain.Endpoint) (plannedTx, error) {
 		return a.planVote(ctx, endpoint, op, request.Proposal)
-	}, a.sender(op, request.Origin))
+	}, a.sendingExecutor(op, request.Origin))
 }
 
 func (a *Adapter) planVote(ctx context.Context, endpoint chain.Endpoint, op operator, proposalID uint64) (plannedTx, error) {

@@ -119,8 +119,8 @@ func (s settings) accountOf(operator string) (string, error) {
 	return text, nil
 }
 
-// hasOtherKey reports whether the operator's validator has another consensus key than id.
-func (s validatorState) hasOtherKey(id chain.Identity) bool {
+// hasOtherConsensusKey reports whether the operator's validator has another consensus key than id.
+func (s validatorState) hasOtherConsensusKey(id chain.Identity) bool {
 	if s.record == nil {
 		return false
 	}
@@ -200,7 +200,7 @@ func (a *Adapter) Record(ctx context.Context, id chain.Identity) (chain.StakingR
 	if err != nil {
 		return chain.StakingRecord{}, err
 	}
-	record := chain.StakingRecord{Status: state.status(), Tokens: "0", Height: state.height, Foreign: state.hasOtherKey(id)}
+	record := chain.StakingRecord{Status: state.status(), Tokens: "0", Height: state.height, Foreign: state.hasOtherConsensusKey(id)}
 	if state.record != nil && len(state.record.pubKey) > 0 {
 		record.Address = keys.Address(state.record.pubKey)
 	}

@@ -17,22 +17,22 @@ import (
 const urlRotateConsPubKey = "/cosmos.staking.v1beta1.MsgRotateConsPubKey"
 
 // PreflightRotate implements chain.KeyRotator.
-func (a *Adapter) PreflightRotate(ctx context.Context, request chain.UnstakeRequest) error {
+func (a *Adapter) PreflightRotate(ctx context.Context, request chain.OperatorRequest) error {
 	op, err := a.operatorFor(request.Keys)
 	if err == nil {
-		_, err = a.transact(ctx, op, a.rotationPlanner(op), a.simulator(op, request.Origin))
+		_, err = a.transact(ctx, op, a.rotationPlanner(op), a.simulatingExecutor(op, request.Origin))
 	}
 	return a.explainRotation(err)
 }
 
 // Rotate implements chain.KeyRotator. x/staking shows the new key only two blocks later, and rejects a second rotation
 // until then. After such a rejection, transact reads the state again at the next block.
-func (a *Adapter) Rotate(ctx context.Context, request chain.UnstakeRequest) (chain.Receipt, error) {
+func (a *Adapter) Rotate(ctx context.Context, request chain.OperatorRequest) (chain.Receipt, error) {
 	op, err := a.operatorFor(request.Keys)
 	if err != nil {
 		return chain.Receipt{}, err
 	}
-	receipt, err := a.transact(ctx, op, a.rotationPlanner(op), a.sender(op, request.Origin))
+	receipt, err := a.transact(ctx, op, a.rotationPlanner(op), a.sendingExecutor(op, request.Origin))
 	return receipt, a.explainRotation(err)
 }
 
@@ -46,7 +46,7 @@ func (a *Adapter) rotationPlanner(op operator) txPlanner {
 		case state.record == nil:
 			return plannedTx{}, fault.New(fault.Refused, "cannot rotate the key: operator %s has no validator on the chain", op.valoper).
 				WithAdvice("stake a validator with this key: %s", remedy.ScaleN())
-		case !state.hasOtherKey(op.identity()):
+		case !state.hasOtherConsensusKey(op.identity()):
 			return noTxNeeded("validator %s already has consensus key %s", op.valoper, op.consensusAddress), nil
 		case state.signing.tombstoned:
 			return plannedTx{}, tombstonedError(op)

@@ -36,7 +36,7 @@ func TestWhoGetsANewConsensusKey(t *testing.T) {
 			f := newFake(t)
 			f.record.pubKey = bytes.Repeat([]byte{9}, 32)
 			c.change(f)
-			err := adapterFor(t, f).PreflightRotate(t.Context(), chain.UnstakeRequest{Keys: mustOperator(t, nil, words12).sourceKeys})
+			err := adapterFor(t, f).PreflightRotate(t.Context(), chain.OperatorRequest{Keys: mustOperator(t, nil, words12).sourceKeys})
 			require.Empty(t, f.sent())
 			require.Equal(t, c.code, fault.CodeOf(err), "%v", err)
 			if c.says != "" {

@@ -31,7 +31,7 @@ func (a *Adapter) buildUnsignedTx(ctx context.Context, op operator, txPlan plann
 			node     chain.Node
 		)
 		err := concurrent.RunAll(
-			func() (err error) { tx.keyType, err = a.keyType(ctx, endpoint); return err },
+			func() (err error) { tx.keyType, err = a.operatorKeyTypeURL(ctx, endpoint); return err },
 			func() (err error) { acc, err = a.operatorAccount(ctx, endpoint, op.account); return err },
 			func() (err error) { gasPrice, err = a.currentGasPrice(ctx, endpoint); return err },
 			func() (err error) { node, err = a.Status(ctx, endpoint); return err },

@@ -22,7 +22,7 @@ func unstake(t *testing.T, a *Adapter, change ...func(*chain.Origin)) (chain.Rec
 	for _, c := range change {
 		c(&origin)
 	}
-	return a.Unstake(t.Context(), chain.UnstakeRequest{Keys: mustValidator(t, words12), Origin: origin})
+	return a.Unstake(t.Context(), chain.OperatorRequest{Keys: mustValidator(t, words12), Origin: origin})
 }
 
 func sequenceLog(expected, got int) string {
@@ -180,7 +180,7 @@ func TestLockIsCheckedBeforeEveryBroadcast(t *testing.T) {
 			f.outcomes = append(f.outcomes, outcome{drop: true})
 		}
 		ctx, cancel := context.WithCancelCause(t.Context())
-		_, err := adapterFor(t, f).Unstake(ctx, chain.UnstakeRequest{Keys: mustValidator(t, words12), Origin: chain.Origin{
+		_, err := adapterFor(t, f).Unstake(ctx, chain.OperatorRequest{Keys: mustValidator(t, words12), Origin: chain.Origin{
 			OnSending: func(string) { cancel(lost) },
 		}})
 		require.True(t, fault.HasCode(err, fault.LockLost), "%v", err)

@@ -52,7 +52,7 @@ func TestWithoutStakingTheSetIsTheRecordAndNothingIsSent(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, chain.Unstaked, r.Status)
 
-	own := chain.UnstakeRequest{Keys: mustValidator(t, words12)}
+	own := chain.OperatorRequest{Keys: mustValidator(t, words12)}
 	for _, err := range []error{
 		second(a.Stake(t.Context(), request(t, words12))), second(a.Unstake(t.Context(), own)), second(a.Unjail(t.Context(), own)), a.PreflightRotate(t.Context(), own),
 	} {

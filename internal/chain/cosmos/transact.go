@@ -36,15 +36,15 @@ func (a *Adapter) Preflight(ctx context.Context, request chain.StakeRequest) err
 	if err != nil {
 		return err
 	}
-	_, err = a.transact(ctx, op, a.stakePlanner(op, request, amount), a.simulator(op, request.Origin))
+	_, err = a.transact(ctx, op, a.stakePlanner(op, request, amount), a.simulatingExecutor(op, request.Origin))
 	if err != nil {
 		a.releaseSlot(op)
 	}
 	return err
 }
 
-// simulator returns an executor that simulates the transaction, and checks that the account can pay for it.
-func (a *Adapter) simulator(op operator, origin chain.Origin) txExecutor {
+// simulatingExecutor returns an executor that simulates the transaction, and checks that the account can pay for it.
+func (a *Adapter) simulatingExecutor(op operator, origin chain.Origin) txExecutor {
 	return func(ctx context.Context, txPlan plannedTx, _ bool) (chain.Receipt, error) {
 		draft, err := a.buildUnsignedTx(ctx, op, txPlan, origin)
 		if err != nil {
@@ -82,28 +82,28 @@ func (a *Adapter) Stake(ctx context.Context, request chain.StakeRequest) (chain.
 	if err != nil {
 		return chain.Receipt{}, err
 	}
-	return a.transact(ctx, op, a.stakePlanner(op, request, amount), a.sender(op, request.Origin))
+	return a.transact(ctx, op, a.stakePlanner(op, request, amount), a.sendingExecutor(op, request.Origin))
 }
 
 // Unstake implements chain.Adapter. It undelegates the operator's whole self-delegation. That removes the
 // validator from the set even if it has other delegators, because the self-delegation falls below its minimum.
-func (a *Adapter) Unstake(ctx context.Context, request chain.UnstakeRequest) (chain.Receipt, error) {
+func (a *Adapter) Unstake(ctx context.Context, request chain.OperatorRequest) (chain.Receipt, error) {
 	op, err := a.operatorFor(request.Keys)
 	if err != nil {
 		return chain.Receipt{}, err
 	}
 	a.releaseSlot(op)
-	return a.transact(ctx, op, a.unstakePlanner(op), a.sender(op, request.Origin))
+	return a.transact(ctx, op, a.unstakePlanner(op), a.sendingExecutor(op, request.Origin))
 }
 
 // Unjail implements chain.Adapter. It waits up to two minutes, by the chain's clock, for the jail period
 // to end, if the context's deadline allows that.
-func (a *Adapter) Unjail(ctx context.Context, request chain.UnstakeRequest) (chain.Receipt, error) {
+func (a *Adapter) Unjail(ctx context.Context, request chain.OperatorRequest) (chain.Receipt, error) {
 	op, err := a.operatorFor(request.Keys)
 	if err != nil {
 		return chain.Receipt{}, err
 	}
-	return a.transact(ctx, op, a.unjailPlanner(op, request.Displace), a.sender(op, request.Origin))
+	return a.transact(ctx, op, a.unjailPlanner(op, request.Displace), a.sendingExecutor(op, request.Origin))
 }
 
 func (a *Adapter) stakePlanner(op operator, request chain.StakeRequest, amount *big.Int) txPlanner {
@@ -124,7 +124,7 @@ func (a *Adapter) unjailPlanner(op operator, displace chain.DisplacementCheck) t
 	}
 }
 
-func (a *Adapter) sender(op operator, origin chain.Origin) txExecutor {
+func (a *Adapter) sendingExecutor(op operator, origin chain.Origin) txExecutor {
 	return func(ctx context.Context, txPlan plannedTx, doubleGas bool) (chain.Receipt, error) {
 		return a.send(ctx, op, txPlan, origin, doubleGas)
 	}

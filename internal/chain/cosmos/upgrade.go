@@ -12,14 +12,14 @@ import (
 )
 
 const (
-	pathUpgrade = "/cosmos.upgrade.v1beta1.Query/CurrentPlan"
-	pathApplied = "/cosmos.upgrade.v1beta1.Query/AppliedPlan"
+	pathCurrentPlan = "/cosmos.upgrade.v1beta1.Query/CurrentPlan"
+	pathAppliedPlan = "/cosmos.upgrade.v1beta1.Query/AppliedPlan"
 )
 
 // PlannedUpgrade implements chain.UpgradePlanReporter. x/upgrade has at most one plan.
 func (a *Adapter) PlannedUpgrade(ctx context.Context) (upgrade chain.Upgrade, err error) {
 	err = a.TryNodes(ctx, func(endpoint chain.Endpoint, _ chain.Node) (err error) {
-		upgrade, _, err = queryAs(ctx, a, endpoint, pathUpgrade, nil, atLatestHeight, parseUpgrade)
+		upgrade, _, err = queryAs(ctx, a, endpoint, pathCurrentPlan, nil, atLatestHeight, parseCurrentPlanResponse)
 		return err
 	})
 	return upgrade, a.explainUpgrade(err)
@@ -27,14 +27,14 @@ func (a *Adapter) PlannedUpgrade(ctx context.Context) (upgrade chain.Upgrade, er
 
 // PlannedUpgradeAt implements chain.UpgradePlanReporter.
 func (a *Adapter) PlannedUpgradeAt(ctx context.Context, endpoint chain.Endpoint) (chain.Upgrade, error) {
-	upgrade, _, err := queryAs(ctx, a, endpoint, pathUpgrade, nil, atLatestHeight, parseUpgrade)
+	upgrade, _, err := queryAs(ctx, a, endpoint, pathCurrentPlan, nil, atLatestHeight, parseCurrentPlanResponse)
 	return upgrade, a.explainUpgrade(err)
 }
 
 // AppliedUpgrade implements chain.UpgradeHistory.
 func (a *Adapter) AppliedUpgrade(ctx context.Context, endpoint chain.Endpoint, name string) (int64, error) {
 	request := message(nil).addString(fieldAppliedRequestName, name)
-	height, _, err := queryAs(ctx, a, endpoint, pathApplied, request, atLatestHeight, func(raw []byte) (height int64, err error) {
+	height, _, err := queryAs(ctx, a, endpoint, pathAppliedPlan, request, atLatestHeight, func(raw []byte) (height int64, err error) {
 		err = forEachField(raw, func(f field) error {
 			if f.matches(fieldQueryResult, protowire.VarintType) {
 				height = int64(f.varint)
@@ -55,7 +55,7 @@ func (a *Adapter) explainUpgrade(err error) error {
 	return err
 }
 
-func parseUpgrade(raw []byte) (upgrade chain.Upgrade, err error) {
+func parseCurrentPlanResponse(raw []byte) (upgrade chain.Upgrade, err error) {
 	plan, err := bytesField(raw, fieldQueryResult)
 	if err != nil || plan == nil {
 		return upgrade, err

@@ -43,7 +43,7 @@ func (a *Adapter) Stake(ctx context.Context, request chain.StakeRequest) (chain.
 	if err != nil || !receipt.Sent || !a.UnjailAfterStake {
 		return receipt, err
 	}
-	unjailReceipt, err := a.Unjail(ctx, chain.UnstakeRequest{Keys: request.Keys, Origin: request.Origin})
+	unjailReceipt, err := a.Unjail(ctx, chain.OperatorRequest{Keys: request.Keys, Origin: request.Origin})
 	if err != nil {
 		return receipt, fmt.Errorf("unjail the validator after stake transaction %s: %w", receipt.Hash, err)
 	}
@@ -84,7 +84,7 @@ func (a *Adapter) stakePlanner(request chain.StakeRequest) txPlanner {
 }
 
 // Unstake implements chain.Adapter.
-func (a *Adapter) Unstake(ctx context.Context, request chain.UnstakeRequest) (chain.Receipt, error) {
+func (a *Adapter) Unstake(ctx context.Context, request chain.OperatorRequest) (chain.Receipt, error) {
 	return a.transact(ctx, request.Keys, request.Origin, func(data *PlaceholderValues, record chain.StakingRecord, _ bool) (TxCommands, string, error) {
 		data.Amount = record.Tokens + a.Denom
 		if record.Tokens == "0" || record.Status == chain.Unstaked || record.Status == chain.Unstaking {
@@ -95,7 +95,7 @@ func (a *Adapter) Unstake(ctx context.Context, request chain.UnstakeRequest) (ch
 }
 
 // Unjail implements chain.Adapter.
-func (a *Adapter) Unjail(ctx context.Context, request chain.UnstakeRequest) (chain.Receipt, error) {
+func (a *Adapter) Unjail(ctx context.Context, request chain.OperatorRequest) (chain.Receipt, error) {
 	return a.transact(ctx, request.Keys, request.Origin, func(data *PlaceholderValues, record chain.StakingRecord, _ bool) (TxCommands, string, error) {
 		switch {
 		case len(a.Config.Unjail) == 0:
@@ -144,10 +144,10 @@ func (a *Adapter) attempt(
 	if err == nil && send && tx.blocksSpent > a.TimeoutBlocks/2 {
 		tx, err = a.sign(ctx, data, id, secret, planTx, a.TimeoutBlocks+tx.blocksSpent)
 	}
-	if err != nil || tx.data.Hash == "" || !send {
+	if err != nil || tx.placeholders.Hash == "" || !send {
 		return chain.Receipt{Detail: tx.detail}, err
 	}
-	sent, err := a.deliver(ctx, tx.data, secret, tx.expires, origin)
+	sent, err := a.deliver(ctx, tx.placeholders, secret, tx.expires, origin)
 	if err != nil {
 		return chain.Receipt{}, err
 	}
@@ -157,9 +157,9 @@ func (a *Adapter) attempt(
 
 // signedTx describes the signed transaction that the tool has written to its home directory.
 type signedTx struct {
-	data    PlaceholderValues // the values with which it was signed; Hash is empty if no transaction is needed
-	detail  string            // one line for the receipt
-	expires bool              // true if the transaction has a timeout height
+	placeholders PlaceholderValues // the values with which it was signed; Hash is empty if no transaction is needed
+	detail       string            // one line for the receipt
+	expires      bool              // true if the transaction has a timeout height
 	// blocksSpent is how many blocks the chain made while the tool signed.
 	blocksSpent int64
 }
@@ -194,7 +194,7 @@ func (a *Adapter) sign(
 			return fault.New(fault.Chain, "%s %w: the output is not base64", encoded.description, chain.ErrInvalidResponse)
 		}
 		data.Hash = fmt.Sprintf("%X", sha256.Sum256(raw))
-		tx.data = data
+		tx.placeholders = data
 		if nodeAfter, err := a.Node(ctx, endpoint); err == nil { // ignore an error, because another node can still take the transaction
 			tx.blocksSpent = nodeAfter.Height - node.Height
 		}

@@ -45,14 +45,14 @@ type Adapter struct {
 	http      *http.Client
 
 	// The parsed options; see optionDefaults.
-	relayChains       []string
-	serviceURL        string
-	genesisValidators int
-	unstakedLeaveSet  bool // the option unstakedLeave: true if unstaked validators leave the consensus set
-	supportsRestake   bool // the option restake
-	signatureWindow   int64
-	haltAfter         time.Duration
-	txTimeoutBlocks   int64
+	relayChains            []string
+	serviceURL             string
+	genesisValidators      int
+	removesUnstakedFromSet bool // the option unstakedLeave: true if unstaked validators leave the consensus set
+	supportsRestake        bool // the option restake
+	signatureWindow        int64
+	haltAfter              time.Duration
+	txTimeoutBlocks        int64
 }
 
 var _ chain.Adapter = (*Adapter)(nil)
@@ -69,14 +69,14 @@ func New(options map[string]string, chainID string, endpoints []chain.Endpoint) 
 			Transport:     proxy.Transport(),
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		},
-		relayChains:       strings.Split(parser.Text("relayChains"), ","),
-		serviceURL:        parser.Text("serviceURL"),
-		genesisValidators: int(parser.Number("genesisValidators", 0, 1000)),
-		unstakedLeaveSet:  parser.Bool("unstakedLeave"),
-		supportsRestake:   parser.Bool("restake"),
-		signatureWindow:   parser.Number("signatureWindow", 1, 100),
-		txTimeoutBlocks:   parser.Number("txTimeoutBlocks", 2, 10000),
-		haltAfter:         parser.Duration("haltAfter"),
+		relayChains:            strings.Split(parser.Text("relayChains"), ","),
+		serviceURL:             parser.Text("serviceURL"),
+		genesisValidators:      int(parser.Number("genesisValidators", 0, 1000)),
+		removesUnstakedFromSet: parser.Bool("unstakedLeave"),
+		supportsRestake:        parser.Bool("restake"),
+		signatureWindow:        parser.Number("signatureWindow", 1, 100),
+		txTimeoutBlocks:        parser.Number("txTimeoutBlocks", 2, 10000),
+		haltAfter:              parser.Duration("haltAfter"),
 	}
 	if adapter.serviceURL == "" || strings.Contains(adapter.serviceURL, "://") {
 		parser.MarkInvalid("serviceURL", "host:port, without a scheme")
@@ -161,7 +161,7 @@ func (a *Adapter) Node(ctx context.Context, endpoint chain.Endpoint) (node chain
 
 // inConsensusSet reports whether a validator is in the consensus set after the block at height.
 func (a *Adapter) inConsensusSet(row validatorRow, height int64) bool {
-	return !a.unstakedLeaveSet || *row.UnstakingHeight == notUnstaking || *row.UnstakingHeight > height
+	return !a.removesUnstakedFromSet || *row.UnstakingHeight == notUnstaking || *row.UnstakingHeight > height
 }
 
 // Set implements chain.Observer. The set at a height comes from the validator table after the previous block.

@@ -30,9 +30,9 @@ const (
 
 // Errors that callers test with errors.Is. They are always wrapped in a fault.Error.
 var (
-	errInvalidResponse = fmt.Errorf("%w to a Pocket RPC request", chain.ErrInvalidResponse)
-	errNoRecord        = errors.New("no such validator")
-	errCommitted       = errors.New("the transaction is already in a block")
+	errInvalidResponse  = fmt.Errorf("%w to a Pocket RPC request", chain.ErrInvalidResponse)
+	errNoRecord         = errors.New("no such validator")
+	errAlreadyCommitted = errors.New("the transaction is already in a block")
 )
 
 // codePattern matches the code and the message in a node's error response.
@@ -186,7 +186,7 @@ func classifyError(description string, status int, text string) error {
 	if match := codePattern.FindStringSubmatch(text); match != nil {
 		switch code, _ := strconv.Atoi(match[1]); code {
 		case codeAlreadyCommitted:
-			return fault.New(fault.Chain, "%s: %w", description, errCommitted)
+			return fault.New(fault.Chain, "%s: %w", description, errAlreadyCommitted)
 		case codeInvalidSignature:
 			return fault.New(fault.Chain, "%s: %s (code %d)", description, match[2], code).
 				WithAdvice("check that the key belongs to this network's validator")

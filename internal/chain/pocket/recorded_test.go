@@ -172,7 +172,7 @@ func TestEveryRecordedAnswerIsUnderstood(t *testing.T) {
 		"cannot decode tx bytes":  {fault.Chain, nil, "HTTP status 400: cannot decode tx bytes"},
 		"CODE: 26":                {fault.Chain, nil, "unmarshalling"},
 		"CODE: 10":                {fault.Chain, nil, "signature combination is not valid"},
-		"CODE: 95":                {fault.Chain, errCommitted, ""},
+		"CODE: 95":                {fault.Chain, errAlreadyCommitted, ""},
 		"CODE: 135":               {fault.Chain, nil, "not committed"},
 		"no rows in result set":   {fault.Chain, errNoRecord, ""},
 		"something else entirely": {fault.Transient, nil, "something else"},

@@ -86,7 +86,7 @@ func (a *Adapter) planUnstake(
 		return planned, err
 	case record.Status == chain.Unstaked || record.Status == chain.Unstaking:
 		return plannedChange{detail: fmt.Sprintf("validator %s has already unstaked", addr)}, nil
-	case !a.unstakedLeaveSet:
+	case !a.removesUnstakedFromSet:
 		return planned, fault.New(fault.Refused, "nodes of this Pocket release keep an unstaked validator in the consensus set, "+
 			"so stopping its pod would halt the chain").
 			WithAdvice(`set the chain option unstakedLeave to "true" if your nodes remove unstaked validators from the set`)
@@ -148,7 +148,7 @@ func (a *Adapter) Stake(ctx context.Context, request chain.StakeRequest) (chain.
 }
 
 // Unstake implements chain.Adapter. The unstake is effective from the block after the validator's unstaking_height.
-func (a *Adapter) Unstake(ctx context.Context, request chain.UnstakeRequest) (chain.Receipt, error) {
+func (a *Adapter) Unstake(ctx context.Context, request chain.OperatorRequest) (chain.Receipt, error) {
 	receipt, err := a.transact(ctx, request.Keys, request.Origin, func(endpoint chain.Endpoint, node chain.Node, operator signer) (plannedChange, error) {
 		return a.planUnstake(ctx, endpoint, node, operator, request.Keys.Ordinal)
 	})
@@ -163,7 +163,7 @@ func (a *Adapter) Unstake(ctx context.Context, request chain.UnstakeRequest) (ch
 }
 
 // Unjail implements chain.Adapter, and always refuses. The user must unpause a validator with the Pocket client.
-func (a *Adapter) Unjail(context.Context, chain.UnstakeRequest) (chain.Receipt, error) {
+func (a *Adapter) Unjail(context.Context, chain.OperatorRequest) (chain.Receipt, error) {
 	return chain.Receipt{}, fault.New(fault.Refused, "Rollcall does not unpause validators").
 		WithAdvice("use the Pocket client: p1 Validator Unpause")
 }
@@ -205,7 +205,7 @@ func (a *Adapter) deliver(ctx context.Context, operator signer, planned plannedC
 		InFlightTx: sent, Find: a.txFinder(ctx, sent),
 		Broadcast: func(endpoint chain.Endpoint) (bool, error) {
 			err := a.call(ctx, endpoint, http.MethodPost, "/v1/client/broadcast_tx_sync", request, nil)
-			if errors.Is(err, errCommitted) {
+			if errors.Is(err, errAlreadyCommitted) {
 				return true, nil
 			}
 			mayHaveSent := fault.HasCode(err, fault.Transient) && !chain.IsDialError(err)

@@ -38,9 +38,9 @@ func (p Power) String() string {
 	return fmt.Sprintf("%d of %d voting power is signing; more than %d is required", p.Live, p.Total, 2*p.Total/3)
 }
 
-// MayStake reports whether it is safe to add validators to the set. joining is their total power. They might fail to
+// IsSafeToStake reports whether it is safe to add validators to the set. joining is their total power. They might fail to
 // sign, so the current live power alone must be a quorum of the larger set.
-func (p Power) MayStake(joining int64) bool { return 3*p.Live > 2*(p.Total+joining) }
+func (p Power) IsSafeToStake(joining int64) bool { return 3*p.Live > 2*(p.Total+joining) }
 
 // Without returns the power that remains after part is subtracted.
 func (p Power) Without(part Power) Power { return Power{p.Total - part.Total, p.Live - part.Live} }
@@ -51,13 +51,13 @@ func (p Power) Replace(leaving Power, admitted int64) Power {
 	return Power{p.Total - leaving.Total + admitted, p.Live - leaving.Live}
 }
 
-// MayUnstake reports whether it is safe to remove validators from the set. leaving is their power. admitted is the power
+// IsSafeToUnstake reports whether it is safe to remove validators from the set. leaving is their power. admitted is the power
 // of the inactive validators that take their place. failing is the live power that is assumed to fail right afterwards.
 //
 // The current set needs a quorum until the change is effective, and at most a third of its power may leave. The new
 // set needs a quorum too. The exception is a change that cannot make things worse: the leaving validators do not sign,
 // and are not replaced by more power.
-func (p Power) MayUnstake(leaving Power, admitted, failing int64) bool {
+func (p Power) IsSafeToUnstake(leaving Power, admitted, failing int64) bool {
 	if !p.HasQuorum() || 3*leaving.Total > p.Total {
 		return false
 	}
@@ -65,9 +65,9 @@ func (p Power) MayUnstake(leaving Power, admitted, failing int64) bool {
 	return harmless || p.Replace(leaving, admitted).Without(Power{Live: failing}).HasQuorum()
 }
 
-// MayStop reports whether the chain keeps its quorum if validators with the given total power stop signing, but stay
+// KeepsQuorumIfStopped reports whether the chain keeps its quorum if validators with the given total power stop signing, but stay
 // in the set.
-func (p Power) MayStop(power int64) bool { return 3*(p.Live-power) > 2*p.Total }
+func (p Power) KeepsQuorumIfStopped(power int64) bool { return 3*(p.Live-power) > 2*p.Total }
 
 // StopBatchSize returns the largest n for which it is safe to stop the nodes with powers[:n] at the same time.
 // otherPowers are the powers of the remaining signers.
@@ -75,14 +75,14 @@ func (p Power) MayStop(power int64) bool { return 3*(p.Live-power) > 2*p.Total }
 // A single node may stop if the chain keeps its quorum. Several nodes may stop only if the quorum also survives
 // further failures: failureBudget is how many of the strongest nodes that stay up are assumed to fail.
 func (p Power) StopBatchSize(powers, otherPowers []int64, failureBudget int) int {
-	if len(powers) == 0 || !p.MayStop(powers[0]) {
+	if len(powers) == 0 || !p.KeepsQuorumIfStopped(powers[0]) {
 		return 0
 	}
 	stoppedPower := powers[0]
 	for i, power := range powers[1:] {
 		stayingPowers := slices.Concat(powers[i+2:], otherPowers)
 		stoppedPower += power
-		if !p.MayStop(stoppedPower + sumOfLargest(stayingPowers, failureBudget)) {
+		if !p.KeepsQuorumIfStopped(stoppedPower + sumOfLargest(stayingPowers, failureBudget)) {
 			return i + 1
 		}
 	}
@@ -94,7 +94,7 @@ func (p Power) StakeBatchSize(powers []int64) int {
 	var joiningPower int64
 	for i, power := range powers {
 		joiningPower += power
-		if !p.MayStake(joiningPower) {
+		if !p.IsSafeToStake(joiningPower) {
 			return i
 		}
 	}
@@ -112,7 +112,7 @@ func (p Power) UnstakeBatchSize(leaving []Power, remaining, waiting []int64, fai
 		}
 		batch := leaving[:i+1]
 		admitted := sumOfLargest(waiting, OccupiedSlots(batch))
-		if !p.MayUnstake(Sum(batch), admitted, sumOfLargest(stayingPowers, failureBudget)) {
+		if !p.IsSafeToUnstake(Sum(batch), admitted, sumOfLargest(stayingPowers, failureBudget)) {
 			return i
 		}
 	}
@@ -144,7 +144,7 @@ func (p Power) ToleratedFailures(livePowers []int64) (count int) {
 	slices.Sort(descending)
 	slices.Reverse(descending)
 	for _, power := range descending {
-		if !p.MayStop(power) {
+		if !p.KeepsQuorumIfStopped(power) {
 			break
 		}
 		p.Live -= power

@@ -21,7 +21,7 @@ func TestMayStake(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			require.Equal(t, tc.want, tc.p.MayStake(tc.n))
+			require.Equal(t, tc.want, tc.p.IsSafeToStake(tc.n))
 		})
 	}
 }
@@ -46,7 +46,7 @@ func TestMayUnstake(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			require.Equal(t, tc.want, tc.p.MayUnstake(tc.part, 0, tc.fault))
+			require.Equal(t, tc.want, tc.p.IsSafeToUnstake(tc.part, 0, tc.fault))
 		})
 	}
 }
@@ -113,15 +113,15 @@ func TestAllowedChangesKeepAQuorum(t *testing.T) {
 		for live := int64(0); live <= total; live++ {
 			p := Power{total, live}
 			for n := range int64(41) {
-				if p.MayStake(n) {
+				if p.IsSafeToStake(n) {
 					require.True(t, Power{total + n, live}.HasQuorum(), "stake %d at %v", n, p)
 				}
-				if p.MayStop(n) {
+				if p.KeepsQuorumIfStopped(n) {
 					require.True(t, Power{total, live - n}.HasQuorum(), "stop %d at %v", n, p)
 				}
 				for fault := range int64(4) {
 					for _, signs := range []int64{0, n / 2, n} {
-						if p.MayUnstake(Power{n, signs}, 0, fault) {
+						if p.IsSafeToUnstake(Power{n, signs}, 0, fault) {
 							require.True(t, p.HasQuorum())
 							left := p.Without(Power{n, signs})
 							require.True(t, left.Without(Power{Live: fault}).HasQuorum() || signs == 0 && left.HasQuorum() && left.Margin() >= p.Margin(), "unstake %d at %v", n, p)
@@ -130,8 +130,8 @@ func TestAllowedChangesKeepAQuorum(t *testing.T) {
 				}
 			}
 			if p.HasQuorum() {
-				require.True(t, p.MayStop(p.Margin()), "margin of %v", p)
-				require.False(t, p.MayStop(p.Margin()+1), "margin of %v", p)
+				require.True(t, p.KeepsQuorumIfStopped(p.Margin()), "margin of %v", p)
+				require.False(t, p.KeepsQuorumIfStopped(p.Margin()+1), "margin of %v", p)
 			}
 		}
 	}

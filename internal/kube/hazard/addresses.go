@@ -115,7 +115,7 @@ func (s *search) checkRPCServices() {
 		for _, name := range s.serviceNames(rpcURL.Hostname()) {
 			if service := s.service(name); service != nil {
 				if len(service.Spec.Selector) > 0 && !service.Spec.PublishNotReadyAddresses {
-					s.add(UnreadyServiceFinding(service))
+					s.add(OmitsUnreadyPodsFinding(service))
 				}
 				break
 			}
@@ -123,8 +123,8 @@ func (s *search) checkRPCServices() {
 	}
 }
 
-// UnreadyServiceFinding returns the hazard of a Service that lacks publishNotReadyAddresses.
-func UnreadyServiceFinding(service *corev1.Service) Finding {
+// OmitsUnreadyPodsFinding returns the hazard of a Service that lacks publishNotReadyAddresses.
+func OmitsUnreadyPodsFinding(service *corev1.Service) Finding {
 	return Finding{
 		Kind:    UnreadyAddress,
 		Message: fmt.Sprintf("Service %s omits pods that are not ready, so an upgrade or a recovery may reach no node of a halted chain", service.Name),

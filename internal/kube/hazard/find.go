@@ -121,14 +121,14 @@ func findIn(ctx context.Context, clients *kube.Clients, nodes []Node) Report {
 // search is the state of one call of Find.
 type search struct {
 	Report
-	clients          *kube.Clients
-	nodes            []Node
-	services         []corev1.Service
-	configMaps       map[string]*corev1.ConfigMap    // a cache, by name
-	managers         map[manager]*managerObject      // a cache
-	schemas          map[*managerKind]*openAPISchema // a cache
-	needsGuard       bool                            // a GitOps tool applies a StatefulSet, so Rollcall's admission policy gitops-guard is needed
-	mayResetReplicas bool                            // a GitOps tool could reset the validators' replicas to the count in a manifest
+	clients                  *kube.Clients
+	nodes                    []Node
+	services                 []corev1.Service
+	configMaps               map[string]*corev1.ConfigMap    // a cache, by name
+	managers                 map[manager]*managerObject      // a cache
+	schemas                  map[*managerKind]*openAPISchema // a cache
+	needsGuard               bool                            // a GitOps tool applies a StatefulSet, so Rollcall's admission policy gitops-guard is needed
+	gitOpsCouldResetReplicas bool                            // a GitOps tool could reset the validators' replicas to the count in a manifest
 }
 
 func newSearch(c *kube.Clients, nodes []Node) *search {

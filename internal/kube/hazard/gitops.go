@@ -122,7 +122,7 @@ func (s *search) checkGitOpsSettings(ctx context.Context, node Node) {
 	// A Helm upgrade disregards ignore rules, so no setting keeps a HelmRelease from resetting the replicas.
 	if scaledByRollcall &&
 		(owner.managerKind == &helmRelease || len(owner.missingSettings(object.Spec, node.StatefulSet, []string{replicasPath})) > 0) {
-		s.mayResetReplicas = true
+		s.gitOpsCouldResetReplicas = true
 	}
 	for _, missing := range owner.missingSettings(object.Spec, node.StatefulSet, paths) {
 		advice := s.adviceForField(ctx, owner.managerKind, missing.requiredField, remedy.New("add to its spec: %s", missing.yaml))
@@ -140,7 +140,7 @@ func (s *search) checkGitOpsGuard(ctx context.Context) {
 	switch {
 	case apierrors.IsNotFound(err):
 		s.add(Finding{
-			Kind: GitOpsSelfHeal, CanStopValidators: s.mayResetReplicas,
+			Kind: GitOpsSelfHeal, CanStopValidators: s.gitOpsCouldResetReplicas,
 			Message: "the GitOps guard is not installed, so a commit or a drift correction can stop a validator, or defeat a rollback or an upgrade",
 			Advice:  remedy.Text("add to the values of Rollcall's chart: gitopsGuard: {enabled: true}"),
 		})
@@ -190,7 +190,7 @@ func FindHealthCheckGaps(ctx context.Context, clients *kube.Clients, vnet *v1alp
 	if vnet.Spec.Drift.Templates == "" && !vnet.Spec.Drift.Rolls() {
 		scan.add(Finding{
 			Kind: GitOpsHealthChecks, Message: "a commit only stages a pod template, and " + owner.tool + " reports that as success",
-			Advice: templatesAdvice,
+			Advice: driftTemplatesAdvice,
 		})
 	}
 	switch owner.managerKind {
@@ -204,7 +204,7 @@ func FindHealthCheckGaps(ctx context.Context, clients *kube.Clients, vnet *v1alp
 	return scan.Report
 }
 
-var templatesAdvice = remedy.Text("add to the ValidatorNetwork's spec: drift: {templates: roll}, or {templates: pause} to deploy by command")
+var driftTemplatesAdvice = remedy.Text("add to the ValidatorNetwork's spec: drift: {templates: roll}, or {templates: pause} to deploy by command")
 
 func describeRevert(set *appsv1.StatefulSet, paths []string) string {
 	return "reverts " + strings.Join(paths, " and ") + " of StatefulSet " + set.Name + ", which Rollcall sets"

@@ -47,7 +47,7 @@ func FindUnpausedRollout(set *appsv1.StatefulSet) (Finding, bool) {
 	// A GitOps tool may render the manifest from a chart that has no value for the partition. So advise a setting of
 	// the ValidatorNetwork instead of a patch.
 	if fieldmanager.GitOpsTool(set) != "" && metav1.GetControllerOf(set) == nil {
-		return Finding{Message: DescribeUnpausedRollout([]string{set.Name}), Advice: remedy.New("%s; reconcile then pauses the rollout", templatesAdvice)}, true
+		return Finding{Message: DescribeUnpausedRollout([]string{set.Name}), Advice: remedy.New("%s; reconcile then pauses the rollout", driftTemplatesAdvice)}, true
 	}
 	return Finding{
 		Message: DescribeUnpausedRollout([]string{set.Name}),

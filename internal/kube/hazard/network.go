@@ -29,7 +29,7 @@ func FindInNetwork(ctx context.Context, clients *kube.Clients, vnet *v1alpha1.Va
 
 // readNodes reads the workloads of the chain nodes that have a pod or should have a pod.
 func readNodes(ctx context.Context, clients *kube.Clients, vnet *v1alpha1.ValidatorNetwork, states *workload.NodeStates) (nodes []Node, _ error) {
-	order := states.Layout
+	layout := states.Layout
 	for _, ordinal := range slices.Sorted(maps.Keys(states.ByOrdinal)) {
 		state := states.ByOrdinal[ordinal]
 		if !state.ExpectsPod && state.Pod == nil || state.ClusterErr != nil {
@@ -50,8 +50,8 @@ func readNodes(ctx context.Context, clients *kube.Clients, vnet *v1alpha1.Valida
 			}
 		}
 		if set != nil || pod != nil {
-			node := NodeOf(order.PodName(ordinal), set, pod)
-			node.RPC = order.ExpandPlaceholders(cmp.Or(order.NodeSpec(ordinal).RPC, vnet.Spec.Chain.RPC), ordinal)
+			node := NodeOf(layout.PodName(ordinal), set, pod)
+			node.RPC = layout.ExpandPlaceholders(cmp.Or(layout.NodeSpec(ordinal).RPC, vnet.Spec.Chain.RPC), ordinal)
 			node.Cluster, node.IsFollower = state.Cluster, roster.IsFollower(ordinal)
 			nodes = append(nodes, node)
 		}

@@ -32,10 +32,10 @@ func SecretForEnvVar(variable string) string {
 	return chain.CredentialSecret
 }
 
-// MayHaveEnvVar reports whether a container might have an environment variable. It does not read the contents of
+// MightHaveEnvVar reports whether a container might have an environment variable. It does not read the contents of
 // envFrom sources, but assumes that SnapshotSecret supplies all variables that begin with SnapshotPrefix, and that any
 // other source supplies all other variables.
-func MayHaveEnvVar(container corev1.Container, variable string) bool {
+func MightHaveEnvVar(container corev1.Container, variable string) bool {
 	return slices.ContainsFunc(container.Env, func(e corev1.EnvVar) bool { return e.Name == variable }) ||
 		slices.ContainsFunc(container.EnvFrom, func(from corev1.EnvFromSource) bool {
 			isSnapshotSecret := from.SecretRef != nil && from.SecretRef.Name == SnapshotSecret && from.Prefix == ""

@@ -59,13 +59,13 @@ func CheckScaleToZero(states *workload.NodeStates, ordinal int, set *appsv1.Stat
 		return states.ByOrdinal[ordinal].RestartBlocker
 	case states.SharesStatefulSet(ordinal):
 		return fault.New(fault.Refused, "%s does not run rollcall-node, and its pod %w in %s",
-			states.Layout.DisplayName(ordinal), ErrSharedStatefulSet, workloadTitle(set)).
+			states.Layout.DisplayName(ordinal), ErrSharedStatefulSet, workloadDisplayName(set)).
 			WithAdvice("give each node a StatefulSet of its own")
 	case states.ByOrdinal[ordinal].Controller != "":
 		return workload.OperatorOwnedError(set.Name, states.ByOrdinal[ordinal].Controller)
 	case retention != nil && retention.WhenScaled == appsv1.DeletePersistentVolumeClaimRetentionPolicyType &&
 		len(set.Spec.VolumeClaimTemplates) > 0:
-		return fault.New(fault.Refused, "%s would delete its claims, and with them the signing state, when a resync stops its pod", workloadTitle(set)).
+		return fault.New(fault.Refused, "%s would delete its claims, and with them the signing state, when a resync stops its pod", workloadDisplayName(set)).
 			WithAdvice("retain the claims: %s", edit.Patch("StatefulSet", set, `{"spec":{"persistentVolumeClaimRetentionPolicy":{"whenScaled":"Retain"}}}`))
 	}
 	return nil
@@ -85,7 +85,7 @@ func CompleteRequest(
 	_, userErr := securityContext(set, plan.RunAsUser)
 	if plan.Home, err = homeOf(set, request.Home); err != nil {
 		if errors.Is(userErr, ErrNeedsFlag) {
-			err = fault.New(fault.Config, "the home directory of the node in %s %w, and so is its user", workloadTitle(set), ErrNeedsFlag).
+			err = fault.New(fault.Config, "the home directory of the node in %s %w, and so is its user", workloadDisplayName(set), ErrNeedsFlag).
 				WithAdvice("specify the directory that contains data/ with --home DIR, and the user ID of the node's process with --run-as UID")
 		}
 		return plan, err
@@ -97,5 +97,7 @@ func CompleteRequest(
 	return plan, cmp.Or(err, userErr)
 }
 
-// workloadTitle names a workload in a message.
-func workloadTitle(set *appsv1.StatefulSet) string { return workload.SourceWorkload(set).String() }
+// workloadDisplayName names a workload in a message.
+func workloadDisplayName(set *appsv1.StatefulSet) string {
+	return workload.SourceWorkload(set).String()
+}

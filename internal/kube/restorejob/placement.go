@@ -49,7 +49,7 @@ func (p *Plan) pinToHost(ctx context.Context, clients *kube.Clients, set *appsv1
 	// The template does not name one host, but its other constraints might still leave only the current host.
 	const adviceFormat = "add a nodeSelector for the label " + corev1.LabelHostname + " of %s to the pod template"
 	errMayMove := fault.New(fault.Refused, "%s uses a hostPath, and its next pod may start on another Kubernetes node, without its signing state",
-		workloadTitle(set))
+		workloadDisplayName(set))
 	if pod == nil || pod.Spec.NodeName == "" {
 		return errMayMove.WithAdvice(adviceFormat, "the Kubernetes node that has the data")
 	}

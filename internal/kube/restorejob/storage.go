@@ -24,7 +24,7 @@ func homeOf(set *appsv1.StatefulSet, homeOverride string) (string, error) {
 		home = nodepod.ExpandPath(node, cmp.Or(homeOverride, "$DAEMON_HOME")) // Cosmovisor's variable
 	}
 	if home == "" {
-		return "", fault.New(fault.Config, "the home directory of the node in %s %w", workloadTitle(set), ErrNeedsFlag).
+		return "", fault.New(fault.Config, "the home directory of the node in %s %w", workloadDisplayName(set), ErrNeedsFlag).
 			WithAdvice("specify the absolute path of the directory that contains data/ with --home DIR")
 	}
 	return home, nil
@@ -59,15 +59,15 @@ func storageOf(set *appsv1.StatefulSet, home string) (result storage, err error)
 	switch {
 	case mount.SubPathExpr != "":
 		return result, fault.New(fault.Config, "%s mounts %s with a subPathExpr, which may name another directory in a Job",
-			workloadTitle(set), mount.MountPath).
+			workloadDisplayName(set), mount.MountPath).
 			WithAdvice("replace it with the equivalent subPath")
 	case !isPersistent(source):
-		return result, fault.New(fault.Config, "no PersistentVolumeClaim or hostPath of %s holds %s", workloadTitle(set), dataDir).
+		return result, fault.New(fault.Config, "no PersistentVolumeClaim or hostPath of %s holds %s", workloadDisplayName(set), dataDir).
 			WithAdvice("mount a claim there, or specify the node's real home directory with --home DIR")
 	}
 	for _, inner := range node.VolumeMounts {
 		if mountPath := path.Clean(inner.MountPath); path.Dir(mountPath) == dataDir && path.Ext(mountPath) == ".db" {
-			return result, fault.New(fault.Config, "%s has the database %s on a mount of its own", workloadTitle(set), mountPath).
+			return result, fault.New(fault.Config, "%s has the database %s on a mount of its own", workloadDisplayName(set), mountPath).
 				WithAdvice("keep all databases on the volume at %s", mount.MountPath)
 		}
 	}

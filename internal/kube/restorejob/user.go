@@ -52,12 +52,12 @@ func securityContext(set *appsv1.StatefulSet, user *int64) (*corev1.SecurityCont
 	node := workload.TemplateNodeContainer(set)
 	switch specified, nonRoot := configuredUser(set.Spec.Template.Spec, node); {
 	case user == nil && specified == nil:
-		return nil, fault.New(fault.Config, "the user of the node in %s %w", workloadTitle(set), ErrNeedsFlag).
+		return nil, fault.New(fault.Config, "the user of the node in %s %w", workloadDisplayName(set), ErrNeedsFlag).
 			WithAdvice("%s", specifyUserAdvice)
 	case user == nil:
 		return node.SecurityContext, nil
 	case *user == 0 && nonRoot:
-		return nil, fault.New(fault.Config, "the node in %s does not run as user 0, because it has runAsNonRoot", workloadTitle(set)).
+		return nil, fault.New(fault.Config, "the node in %s does not run as user 0, because it has runAsNonRoot", workloadDisplayName(set)).
 			WithAdvice("%s", specifyUserAdvice)
 	}
 	security := cmp.Or(node.SecurityContext.DeepCopy(), &corev1.SecurityContext{})

@@ -11,8 +11,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/rollcall-dev/rollcall/internal/concurrent"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
@@ -61,8 +61,8 @@ const (
 func (w commonWorkloads) Apply(ctx context.Context, plans []Update, auth WriteAuth) (map[int]string, error) {
 	planByWorkload := map[roster.Workload]Update{}
 	for _, plan := range slices.Backward(plans) { // backward, so that the first update of a workload wins
-		if w.order.HasPodTemplate(plan.Ordinal) {
-			planByWorkload[w.order.Workload(plan.Ordinal)] = plan
+		if w.layout.HasPodTemplate(plan.Ordinal) {
+			planByWorkload[w.layout.Workload(plan.Ordinal)] = plan
 		}
 	}
 	var mutex sync.Mutex
@@ -113,7 +113,7 @@ func (w *statefulSet) apply(ctx context.Context, plan Update, auth WriteAuth) (*
 		if edit.template != nil {
 			expectedGeneration++
 		}
-		edit.strategy, endsPin = onDeleteReasonFor(set, plan.Strategy)
+		edit.strategy, endsPin = strategyToWrite(set, plan.Strategy)
 		edit.restoresRevision = onlyRestores
 		return edit
 	})
@@ -134,13 +134,13 @@ func (w *statefulSet) apply(ctx context.Context, plan Update, auth WriteAuth) (*
 	return set, nil
 }
 
-// onDeleteReasonFor converts a Strategy to the value of statefulSetWrite.strategy. unpins is true if that value ends a
+// strategyToWrite converts a Strategy to the value of statefulSetWrite.strategy. unpins is true if that value ends a
 // pin.
-func onDeleteReasonFor(set *appsv1.StatefulSet, strategy Strategy) (_ *OnDeleteReason, unpins bool) {
+func strategyToWrite(set *appsv1.StatefulSet, strategy Strategy) (_ *OnDeleteReason, unpins bool) {
 	// A pin stays until all pods are updated. Without it, a lost pod would return with the previous revision, whose
 	// binary might not work on the node's data any more.
 	switch pinned := onDeleteReasonOf(set) == OnDeleteForPin && !rolledOutSincePin(set); {
-	case strategy == PinTemplate && !control.Disabled("pin-revision"):
+	case strategy == PinTemplate && !guardswitch.DisabledByTest("pin-revision"):
 		return new(OnDeleteForPin), false
 	case strategy == KeepStrategy, pinned && !isRolledOut(set):
 		return nil, false

@@ -9,8 +9,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -143,12 +143,12 @@ func (w commonWorkloads) addUnreadableNodes(ctx context.Context, states *NodeSta
 		return cause
 	}
 	// Tests can disable this safety check. The nodes then seem to have no pods, although they may still be signing.
-	if control.Disabled("unknown-cluster") {
+	if guardswitch.DisabledByTest("unknown-cluster") {
 		return nil
 	}
 	// The network can do without non-validator nodes, and without validators that have been removed.
-	needed := slices.DeleteFunc(slices.Clone(nodes), states.Layout.MayBeUnreachable)
-	if slices.ContainsFunc(needed, func(ordinal int) bool { return w.mayBeUnreadable == nil || !w.mayBeUnreadable(ordinal) }) {
+	needed := slices.DeleteFunc(slices.Clone(nodes), states.Layout.ToleratesUnreachableCluster)
+	if slices.ContainsFunc(needed, func(ordinal int) bool { return w.toleratesUnreadable == nil || !w.toleratesUnreadable(ordinal) }) {
 		return unreadableClusterError(states.Layout, cluster, needed, cause)
 	}
 	for _, ordinal := range nodes {
@@ -160,8 +160,8 @@ func (w commonWorkloads) addUnreadableNodes(ctx context.Context, states *NodeSta
 	return nil
 }
 
-func unreadableClusterError(order roster.Layout, cluster string, nodes roster.Ordinals, cause error) error {
-	names := order.Names(nodes)
+func unreadableClusterError(layout roster.Layout, cluster string, nodes roster.Ordinals, cause error) error {
+	names := layout.Names(nodes)
 	err := fault.New(fault.CodeOf(cause), "cannot read cluster %s, where %s %w", cluster, fault.JoinNames(names), ErrClusterUnreadable).Because("%w", cause)
 	if !fault.HasCode(cause, fault.Transient) {
 		return err.WithAdvice("to renew the member's credentials and permissions, run: %s", remedy.AddCluster(cluster))

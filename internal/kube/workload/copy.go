@@ -31,29 +31,29 @@ func (w *namedWorkloads) copyFor(ctx context.Context, ordinal int) (*appsv1.Stat
 	if err != nil {
 		return nil, err
 	}
-	sourceValidator, ok := w.order.ValidatorNameOfStatefulSet(source.Name)
+	sourceValidator, ok := w.layout.ValidatorNameOfStatefulSet(source.Name)
 	if !ok {
 		return nil, fault.New(fault.Config, "spec.workload.template %s does not match the name pattern %s of spec.workload.statefulSet",
-			source.Name, w.order.StatefulSetPattern())
+			source.Name, w.layout.StatefulSetPattern())
 	}
-	sourceSecret, err := w.order.ExpandPlaceholdersForName(w.secret, sourceValidator)
+	sourceSecret, err := w.layout.ExpandPlaceholdersForName(w.secret, sourceValidator)
 	if err != nil {
 		return nil, err
 	}
-	secret := w.order.ExpandPlaceholders(w.secret, ordinal)
+	secret := w.layout.ExpandPlaceholders(w.secret, ordinal)
 	if secret == sourceSecret {
-		if err := requireDistinctKeys(w.order, source, sourceValidator, secret); err != nil {
+		if err := requireDistinctKeys(w.layout, source, sourceValidator, secret); err != nil {
 			return nil, err
 		}
 	}
-	return copyStatefulSet(source, w.order.StatefulSetName(ordinal), w.order.Name(ordinal), sourceSecret, secret)
+	return copyStatefulSet(source, w.layout.StatefulSetName(ordinal), w.layout.Name(ordinal), sourceSecret, secret)
 }
 
 // requireDistinctKeys returns an error if all copies of source would load the same consensus key from a Secret that the
 // validators share. A copy differs from source only in its name and its ValidatorLabel, so the pod must use one of the
 // two to select its entry of the Secret. name is the name of the validator that source runs.
-func requireDistinctKeys(order roster.Layout, source *appsv1.StatefulSet, name, secret string) error {
-	entry, err := order.ExpandPlaceholdersForName(order.ConsensusEntryPattern(), name)
+func requireDistinctKeys(layout roster.Layout, source *appsv1.StatefulSet, name, secret string) error {
+	entry, err := layout.ExpandPlaceholdersForName(layout.ConsensusEntryPattern(), name)
 	if err != nil {
 		return err
 	}
@@ -65,7 +65,7 @@ func requireDistinctKeys(order roster.Layout, source *appsv1.StatefulSet, name, 
 	readsOwnName := strings.Contains(podJSON, `"metadata.labels['`+ValidatorLabel+`']"`) || strings.Contains(podJSON, `"metadata.name"`)
 	// The copies get distinct keys if the entry's name depends on the validator, the pod reads its own name or label,
 	// and the pod does not hard-code the entry of the source's validator.
-	if entry != order.ConsensusEntryPattern() && readsOwnName && !strings.Contains(podJSON, entry) {
+	if entry != layout.ConsensusEntryPattern() && readsOwnName && !strings.Contains(podJSON, entry) {
 		return nil
 	}
 	return fault.New(fault.Config, "StatefulSet %s cannot be copied: all validators share Secret %s, and a copy would sign with the template's key (entry %s)",

@@ -27,8 +27,8 @@ const (
 var cosmovisorCommand = regexp.MustCompile(`(?m)^([^#\n]*[\s/])?cosmovisor[ \t]+(run|start)\b`)
 
 // runsCosmovisor reports whether Cosmovisor starts the chain node of a container.
-func runsCosmovisor(order roster.Layout, container corev1.Container) bool {
-	if specified := order.Cosmovisor(); specified != nil {
+func runsCosmovisor(layout roster.Layout, container corev1.Container) bool {
+	if specified := layout.Cosmovisor(); specified != nil {
 		return *specified
 	}
 	return showsCosmovisor(container)
@@ -59,20 +59,20 @@ func showsCosmovisor(container corev1.Container) bool {
 	return isEntrypoint || setsVariable(container, detectedVariable) || cosmovisorCommand.MatchString(line)
 }
 
-// MayHideCosmovisor reports whether a pod of these validators sets DAEMON_NAME, while neither its
+// MightHideCosmovisor reports whether a pod of these validators sets DAEMON_NAME, while neither its
 // command nor spec.workload.cosmovisor shows whether Cosmovisor runs.
-func (u *NodeStates) MayHideCosmovisor(ordinals roster.Ordinals) bool {
+func (u *NodeStates) MightHideCosmovisor(ordinals roster.Ordinals) bool {
 	return slices.ContainsFunc(u.NodesOf(ordinals), func(ordinal int) bool { return suggestsCosmovisor(u.Layout, NodeContainer(u.ByOrdinal[ordinal].Pod)) })
 }
 
-func suggestsCosmovisor(order roster.Layout, container corev1.Container) bool {
-	return order.Cosmovisor() == nil && setsVariable(container, daemonVariable) && !showsCosmovisor(container)
+func suggestsCosmovisor(layout roster.Layout, container corev1.Container) bool {
+	return layout.Cosmovisor() == nil && setsVariable(container, daemonVariable) && !showsCosmovisor(container)
 }
 
-// MayRunCosmovisor reports whether the node certainly runs Cosmovisor, or only sets DAEMON_NAME. A script can hide
+// MightRunCosmovisor reports whether the node certainly runs Cosmovisor, or only sets DAEMON_NAME. A script can hide
 // Cosmovisor, so this weak evidence is enough to permit an upgrade without a new image. It is not enough to suppress an
 // alert; use RunsCosmovisor for that.
-func (u NodeState) MayRunCosmovisor() bool { return u.RunsCosmovisor || u.SuggestsCosmovisor }
+func (u NodeState) MightRunCosmovisor() bool { return u.RunsCosmovisor || u.SuggestsCosmovisor }
 
 // AllRunCosmovisor reports whether Cosmovisor runs in the pods of all these validators, and in the pods
 // that would replace them.

@@ -32,7 +32,7 @@ type deployment struct {
 }
 
 func (w commonWorkloads) deployment(ordinal int) deployment {
-	return deployment{w.client.ForCluster(w.order.Cluster(ordinal)), w.order.Workload(ordinal).Name, w.replicaSetTemplates}
+	return deployment{w.client.ForCluster(w.layout.Cluster(ordinal)), w.layout.Workload(ordinal).Name, w.replicaSetTemplates}
 }
 
 // DeploymentOf returns the name of a pod's Deployment; empty for nil and for any other pod.
@@ -55,9 +55,9 @@ func (w deployment) get(ctx context.Context) (*appsv1.Deployment, error) {
 
 // listDeployments returns the namespace's Deployments by name. It sends no request, and so needs no
 // permission, unless one of the nodes has a Deployment.
-func listDeployments(ctx context.Context, clients *kube.Clients, order roster.Layout, nodes roster.Ordinals) (map[string]*appsv1.Deployment, error) {
+func listDeployments(ctx context.Context, clients *kube.Clients, layout roster.Layout, nodes roster.Ordinals) (map[string]*appsv1.Deployment, error) {
 	all := map[string]*appsv1.Deployment{}
-	if !slices.ContainsFunc(nodes, func(o int) bool { return order.Workload(o).Kind == roster.Deployment }) {
+	if !slices.ContainsFunc(nodes, func(o int) bool { return layout.Workload(o).Kind == roster.Deployment }) {
 		return all, nil
 	}
 	return all, forEachPage(func(o metav1.ListOptions) (string, error) {
@@ -118,8 +118,8 @@ func (w deployment) readNodeState(ctx context.Context, object *appsv1.Deployment
 }
 
 // nodeState returns the state of a Deployment's chain node. pods are the Deployment's pods that have not finished.
-func (w deployment) nodeState(ctx context.Context, order roster.Layout, object *appsv1.Deployment, pods []*corev1.Pod) (NodeState, error) {
-	state := nodeStateOf(order, deploymentAsStatefulSet(object), 0)
+func (w deployment) nodeState(ctx context.Context, layout roster.Layout, object *appsv1.Deployment, pods []*corev1.Pod) (NodeState, error) {
+	state := nodeStateOf(layout, deploymentAsStatefulSet(object), 0)
 	state.Pod, state.RestartBlocker = currentPod(pods), restartBlockerOf(object)
 	if !state.ExpectsPod {
 		state.NoPodReason = fmt.Sprintf("Deployment %s is scaled to 0", object.Name)

@@ -183,9 +183,9 @@ func (w deployment) dryRunRestart(ctx context.Context) error {
 	return w.object().dryRunPatch(ctx, fmt.Appendf(nil, `{"spec":{"template":{"metadata":{"annotations":{%q:"check"}}}}}`, RestartAnnotation))
 }
 
-func (w deployment) object() fencedObject[*appsv1.Deployment] {
+func (w deployment) object() tokenCheckedObject[*appsv1.Deployment] {
 	ns := w.clients.Namespace
-	return fencedObject[*appsv1.Deployment]{
+	return tokenCheckedObject[*appsv1.Deployment]{
 		roster.Workload{Kind: roster.Deployment, Name: w.name}, ns, w.get, w.clients.Kube.AppsV1().Deployments(ns).Patch,
 	}
 }

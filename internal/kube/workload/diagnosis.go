@@ -158,7 +158,7 @@ func DiagnoseFromEvents(ctx context.Context, clients *kube.Clients, pod *corev1.
 	warnings := fields.AndSelectors(
 		fields.Set{"regarding.uid": string(pod.UID), "type": corev1.EventTypeWarning}.AsSelector(),
 		fields.OneTermNotEqualSelector("reason", "FailedScheduling"), // obsolete once the pod has a node
-		fields.OneTermNotEqualSelector("reason", ownershipReason),    // reports progress, not a failure
+		fields.OneTermNotEqualSelector("reason", chownEventReason),   // reports progress, not a failure
 	)
 	events, err := clients.ForPod(pod).Kube.EventsV1().Events(clients.Namespace).List(ctx,
 		metav1.ListOptions{FieldSelector: warnings.String(), Limit: maxEvents})

@@ -50,10 +50,10 @@ func CreateFailures(ctx context.Context, clients *kube.Clients, states *NodeStat
 	return found
 }
 
-func failedCreateMessage(ctx context.Context, c *kube.Clients, order roster.Layout, node int) string {
+func failedCreateMessage(ctx context.Context, c *kube.Clients, layout roster.Layout, node int) string {
 	ctx, cancel := context.WithTimeout(ctx, explainTimeout)
 	defer cancel()
-	c, owner := c.ForCluster(order.Cluster(node)), order.Workload(node)
+	c, owner := c.ForCluster(layout.Cluster(node)), layout.Workload(node)
 	if owner.Kind == roster.Deployment {
 		return deployment{clients: c, name: owner.Name}.replicaFailure(ctx)
 	}
@@ -64,7 +64,7 @@ func failedCreateMessage(ctx context.Context, c *kube.Clients, order roster.Layo
 	}
 	// Sort the newest event first.
 	slices.SortStableFunc(events.Items, func(a, b eventsv1.Event) int { return lastObserved(b).Compare(lastObserved(a)) })
-	if i := slices.IndexFunc(events.Items, func(e eventsv1.Event) bool { return strings.Contains(e.Note, " "+order.PodName(node)+" ") }); i >= 0 {
+	if i := slices.IndexFunc(events.Items, func(e eventsv1.Event) bool { return strings.Contains(e.Note, " "+layout.PodName(node)+" ") }); i >= 0 {
 		return events.Items[i].Note
 	}
 	// The controller stops at the first pod that fails, so it may not have tried to create this pod. This pod's event

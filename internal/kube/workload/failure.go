@@ -151,14 +151,14 @@ func isNodeContainerRunning(pod *corev1.Pod) bool {
 // The kubelet truncates a termination message that it takes from the log to 2048 bytes or 80 lines. A message that
 // reaches these slightly lower limits is assumed to be truncated.
 const (
-	fallbackBytes = 2000
-	fallbackLines = 79
+	truncatedMessageBytes = 2000
+	truncatedMessageLines = 79
 )
 
 // exitOutput returns a container's termination message, or the end of its log if the message is empty or truncated. If
 // the log cannot be read, it returns the message together with that error.
 func exitOutput(ctx context.Context, clients *kube.Clients, pod *corev1.Pod, lastExit *containerExit) (string, error) {
-	if lastExit.Message != "" && len(lastExit.Message) < fallbackBytes && strings.Count(lastExit.Message, "\n") < fallbackLines {
+	if lastExit.Message != "" && len(lastExit.Message) < truncatedMessageBytes && strings.Count(lastExit.Message, "\n") < truncatedMessageLines {
 		return lastExit.Message, nil
 	}
 	options := corev1.PodLogOptions{Container: lastExit.container, Previous: lastExit.fromLastState,

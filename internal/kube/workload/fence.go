@@ -26,8 +26,8 @@ import (
 // the gated template the current revision.
 const KeyMovedGate = "rollcall.dev/key-moved"
 
-// HasFence reports whether a StatefulSet's pod template has KeyMovedGate.
-func HasFence(set *appsv1.StatefulSet) bool {
+// HasKeyMovedGate reports whether a StatefulSet's pod template has KeyMovedGate.
+func HasKeyMovedGate(set *appsv1.StatefulSet) bool {
 	return slices.Contains(set.Spec.Template.Spec.SchedulingGates, corev1.PodSchedulingGate{Name: KeyMovedGate})
 }
 
@@ -44,10 +44,10 @@ func Fence(ctx context.Context, clients *kube.Clients, name string, auth WriteAu
 		return err
 	}
 	_, err := (&statefulSet{clients, name}).change(ctx, "fence", auth, func(set *appsv1.StatefulSet) (map[string]any, map[string]string) {
-		if HasFence(set) {
+		if HasKeyMovedGate(set) {
 			return nil, nil
 		}
-		return scaleToZeroPatch(map[string]string{"name": KeyMovedGate})
+		return scaleToZeroAndGatePatch(map[string]string{"name": KeyMovedGate})
 	})
 	return err
 }
@@ -57,10 +57,10 @@ func Fence(ctx context.Context, clients *kube.Clients, name string, auth WriteAu
 func Unfence(ctx context.Context, clients *kube.Clients, name string, auth WriteAuth) (removed bool, err error) {
 	w := &statefulSet{clients, name}
 	set, err := w.change(ctx, "unfence", auth, func(set *appsv1.StatefulSet) (map[string]any, map[string]string) {
-		if !HasFence(set) {
+		if !HasKeyMovedGate(set) {
 			return nil, nil
 		}
-		return scaleToZeroPatch(map[string]string{"name": KeyMovedGate, "$patch": "delete"})
+		return scaleToZeroAndGatePatch(map[string]string{"name": KeyMovedGate, "$patch": "delete"})
 	})
 	if err != nil || set == nil {
 		return false, err
@@ -76,8 +76,8 @@ func Unfence(ctx context.Context, clients *kube.Clients, name string, auth Write
 	})
 }
 
-// scaleToZeroPatch returns a patch that scales a StatefulSet to zero, and merges gate into its scheduling gates.
-func scaleToZeroPatch(gate map[string]string) (spec map[string]any, annotations map[string]string) {
+// scaleToZeroAndGatePatch returns a patch that scales a StatefulSet to zero, and merges gate into its scheduling gates.
+func scaleToZeroAndGatePatch(gate map[string]string) (spec map[string]any, annotations map[string]string) {
 	template := map[string]any{"spec": map[string]any{"schedulingGates": []any{gate}}}
 	return map[string]any{"replicas": 0, "template": template}, map[string]string{LastReplicasAnnotation: "0"}
 }

@@ -31,14 +31,14 @@ func fencingRecordOf(object metav1.Object) FencingRecord {
 // FencingRecords returns the record of each existing workload. A Kubernetes operator's pod always gets the zero record.
 // The result omits the workloads of a remote cluster that cannot be read. That is safe, because every write checks the
 // workload's token again.
-func FencingRecords(ctx context.Context, clients *kube.Clients, order roster.Layout) (map[roster.Workload]FencingRecord, error) {
-	clusters := order.Clusters()
+func FencingRecords(ctx context.Context, clients *kube.Clients, layout roster.Layout) (map[roster.Workload]FencingRecord, error) {
+	clusters := layout.Clusters()
 	found, errs := inEachCluster(clusters, func(cluster string) (map[roster.Workload]FencingRecord, error) {
-		return fencingRecordsIn(ctx, clients.ForCluster(cluster), order)
+		return fencingRecordsIn(ctx, clients.ForCluster(cluster), layout)
 	})
 	records := map[roster.Workload]FencingRecord{}
-	for owner, node := range order.Workloads() {
-		i := slices.Index(clusters, order.Cluster(node))
+	for owner, node := range layout.Workloads() {
+		i := slices.Index(clusters, layout.Cluster(node))
 		if errs[i] != nil && (clusters[i] == "" || clusters[i] == clients.Cluster) {
 			return nil, errs[i]
 		}
@@ -51,12 +51,12 @@ func FencingRecords(ctx context.Context, clients *kube.Clients, order roster.Lay
 
 // fencingRecordsIn returns the records of a network's workloads in one cluster. It may include other workloads of the
 // namespace.
-func fencingRecordsIn(ctx context.Context, clients *kube.Clients, order roster.Layout) (map[roster.Workload]FencingRecord, error) {
-	sets, err := existingSets(ctx, clients, order)
+func fencingRecordsIn(ctx context.Context, clients *kube.Clients, layout roster.Layout) (map[roster.Workload]FencingRecord, error) {
+	sets, err := existingSets(ctx, clients, layout)
 	if err != nil {
 		return nil, err
 	}
-	deployments, err := listDeployments(ctx, clients, order, order.NamedNodes())
+	deployments, err := listDeployments(ctx, clients, layout, layout.NamedNodes())
 	records := map[roster.Workload]FencingRecord{}
 	for name, s := range sets {
 		records[roster.Workload{Kind: roster.StatefulSet, Name: name}] = fencingRecordOf(s)
@@ -67,15 +67,15 @@ func fencingRecordsIn(ctx context.Context, clients *kube.Clients, order roster.L
 	return records, err
 }
 
-func existingSets(ctx context.Context, clients *kube.Clients, order roster.Layout) (map[string]*appsv1.StatefulSet, error) {
-	if order.HasNamedValidators() || len(order.AuxiliaryNodes()) > 0 {
+func existingSets(ctx context.Context, clients *kube.Clients, layout roster.Layout) (map[string]*appsv1.StatefulSet, error) {
+	if layout.HasNamedValidators() || len(layout.AuxiliaryNodes()) > 0 {
 		return listSets(ctx, clients)
 	}
 	// All nodes run in one StatefulSet, so the name pattern is simply its name.
-	s, err := clients.Kube.AppsV1().StatefulSets(clients.Namespace).Get(ctx, order.StatefulSetPattern(), metav1.GetOptions{})
+	s, err := clients.Kube.AppsV1().StatefulSets(clients.Namespace).Get(ctx, layout.StatefulSetPattern(), metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
 		return map[string]*appsv1.StatefulSet{}, nil
 	}
-	return map[string]*appsv1.StatefulSet{order.StatefulSetPattern(): s},
-		kube.WrapAPIError(err, "get", "statefulsets.apps", clients.Namespace, order.StatefulSetPattern())
+	return map[string]*appsv1.StatefulSet{layout.StatefulSetPattern(): s},
+		kube.WrapAPIError(err, "get", "statefulsets.apps", clients.Namespace, layout.StatefulSetPattern())
 }

@@ -10,7 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 )
 
 const (
@@ -27,7 +27,7 @@ func nodeContainer(annotations map[string]string, all []corev1.Container) corev1
 		return corev1.Container{}
 	}
 	// Tests can disable the search below. A sidecar in first position is then mistaken for the chain node.
-	if control.Disabled("node-container") {
+	if guardswitch.DisabledByTest("node-container") {
 		return all[0]
 	}
 	listens := func(port int32) func(corev1.Container) bool {
@@ -119,7 +119,7 @@ func templateNodeContainer(set *appsv1.StatefulSet) corev1.Container {
 
 // TemplateImage implements Workloads.
 func (w commonWorkloads) TemplateImage(ctx context.Context, ordinal int) (string, error) {
-	s, err := StatefulSetOf(ctx, w.client, w.order, ordinal)
+	s, err := StatefulSetOf(ctx, w.client, w.layout, ordinal)
 	if err != nil {
 		return "", err
 	}

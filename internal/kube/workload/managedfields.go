@@ -35,7 +35,7 @@ func (w *statefulSet) releaseOwnership(ctx context.Context, set *appsv1.Stateful
 }
 
 // setManagers replaces metadata.managedFields with what edit returns, if edit reports a change.
-func (w fencedObject[T]) setManagers(ctx context.Context, current T, auth WriteAuth, edit func(T) ([]metav1.ManagedFieldsEntry, bool)) error {
+func (w tokenCheckedObject[T]) setManagers(ctx context.Context, current T, auth WriteAuth, edit func(T) ([]metav1.ManagedFieldsEntry, bool)) error {
 	for attempt := range conflictRetries {
 		fields, changed := edit(current)
 		if !changed {

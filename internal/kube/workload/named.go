@@ -31,15 +31,15 @@ type namedWorkloads struct {
 }
 
 // Layout implements Workloads.
-func (w *namedWorkloads) Layout(context.Context) (roster.Layout, error) { return w.order, nil }
+func (w *namedWorkloads) Layout(context.Context) (roster.Layout, error) { return w.layout, nil }
 
 // List implements Workloads.
 func (w *namedWorkloads) List(ctx context.Context) (*NodeStates, error) {
-	if err := w.order.CheckClusters(); err != nil {
+	if err := w.layout.CheckClusters(); err != nil {
 		return nil, err
 	}
-	u := &NodeStates{Layout: w.order, ByOrdinal: map[int]NodeState{}, scaledExternally: w.copySource == ""}
-	if err := w.addFromClusters(ctx, u, w.order.NamedNodes(), w.copySource); err != nil {
+	u := &NodeStates{Layout: w.layout, ByOrdinal: map[int]NodeState{}, scaledExternally: w.copySource == ""}
+	if err := w.addFromClusters(ctx, u, w.layout.NamedNodes(), w.copySource); err != nil {
 		return nil, err
 	}
 	if err := w.images.restore(ctx, w.clients, u); err != nil {
@@ -51,7 +51,7 @@ func (w *namedWorkloads) List(ctx context.Context) (*NodeStates, error) {
 	exists := func(ordinal int) bool {
 		return u.ByOrdinal[ordinal].Pod != nil || len(u.ByOrdinal[ordinal].TemplateImages) > 0
 	}
-	if w.hasRunInMultiCluster && !w.order.IsMultiCluster() && !slices.ContainsFunc(w.order.NamedNodes(), exists) {
+	if w.hasRunInMultiCluster && !w.layout.IsMultiCluster() && !slices.ContainsFunc(w.layout.NamedNodes(), exists) {
 		return nil, fault.New(fault.Config, "namespace %s of this member cluster has no workload of the network's validators", w.clients.Namespace).
 			WithAdvice("run Rollcall in the member of spec.clusters that runs the validators, or name it in spec.clusters.default; if that is this cluster, install their workloads again")
 	}
@@ -83,7 +83,7 @@ func listSets(ctx context.Context, clients *kube.Clients) (map[string]*appsv1.St
 // WatchPods implements Workloads.
 func (w *namedWorkloads) WatchPods(ctx context.Context) <-chan struct{} {
 	changed := make(chan struct{}, 1)
-	for _, cluster := range w.order.Clusters() {
+	for _, cluster := range w.layout.Clusters() {
 		watchPods(ctx, w.clients.ForCluster(cluster), changed, func(context.Context) (string, error) { return "", nil })
 	}
 	return changed
@@ -120,7 +120,7 @@ func (w *namedWorkloads) DryRunScale(ctx context.Context, desired roster.Ordinal
 		return kube.RetryIdempotentWrite(ctx, func() error {
 			_, err := w.clients.Kube.AppsV1().StatefulSets(w.clients.Namespace).
 				Create(ctx, toCreate, metav1.CreateOptions{FieldManager: fieldmanager.RollcallName, DryRun: []string{metav1.DryRunAll}})
-			return w.explainCreate(err, name)
+			return w.wrapCreateError(err, name)
 		})
 	})
 }
@@ -140,8 +140,8 @@ func (w *namedWorkloads) forEachChange(
 		return err
 	}
 	var errs []error
-	for ordinal := range w.order.NameCount() {
-		name, replicas := w.order.StatefulSetName(ordinal), 0
+	for ordinal := range w.layout.NameCount() {
+		name, replicas := w.layout.StatefulSetName(ordinal), 0
 		if desired.Has(ordinal) {
 			replicas = 1
 		}
@@ -180,9 +180,9 @@ func (w *namedWorkloads) create(ctx context.Context, set *appsv1.StatefulSet, au
 	}
 	_, err := w.clients.Kube.AppsV1().StatefulSets(w.clients.Namespace).
 		Create(ctx, set, metav1.CreateOptions{FieldManager: fieldmanager.RollcallName})
-	return w.explainCreate(err, set.Name)
+	return w.wrapCreateError(err, set.Name)
 }
 
-func (w *namedWorkloads) explainCreate(err error, name string) error {
+func (w *namedWorkloads) wrapCreateError(err error, name string) error {
 	return kube.WrapAPIError(err, "create", "statefulsets.apps", w.clients.Namespace, name)
 }

@@ -20,10 +20,10 @@ import (
 // conflictRetries limits how often a write is retried after a conflict or a brief failure.
 const conflictRetries = 8
 
-// fencedObject writes one StatefulSet or Deployment. Each write checks and records the run's fencing token: a number
+// tokenCheckedObject writes one StatefulSet or Deployment. Each write checks and records the run's fencing token: a number
 // that rises with every acquisition of the network's lock. A run that has lost the lock therefore cannot overwrite the
 // changes of a newer run.
-type fencedObject[T metav1.Object] struct {
+type tokenCheckedObject[T metav1.Object] struct {
 	name      roster.Workload
 	namespace string
 	get       func(context.Context) (T, error)
@@ -32,7 +32,7 @@ type fencedObject[T metav1.Object] struct {
 
 // change patches the spec fields and annotations that mutate returns, and returns the updated object. It returns nil if
 // mutate has nothing to write. After a conflict or a brief failure, it reads the object and calls mutate again.
-func (w fencedObject[T]) change(
+func (w tokenCheckedObject[T]) change(
 	ctx context.Context, verb string, auth WriteAuth, mutate func(T) (spec map[string]any, annotations map[string]string, _ error),
 ) (result T, err error) {
 	var zero T
@@ -99,25 +99,25 @@ func (w fencedObject[T]) change(
 }
 
 // checkToken returns an error if a run with a higher fencing token has changed the object.
-func (w fencedObject[T]) checkToken(s T, verb string, auth WriteAuth) error {
+func (w tokenCheckedObject[T]) checkToken(s T, verb string, auth WriteAuth) error {
 	if last := fencingRecordOf(s).Token; last > auth.Token {
 		return fault.New(fault.LockLost, "%s %s: a newer run with token %d has changed it; this run has token %d", verb, w.name, last, auth.Token)
 	}
 	return nil
 }
 
-func (w fencedObject[T]) patch(ctx context.Context, kind types.PatchType, patch []byte, dryRun ...string) (T, error) {
+func (w tokenCheckedObject[T]) patch(ctx context.Context, kind types.PatchType, patch []byte, dryRun ...string) (T, error) {
 	return w.send(ctx, w.name.Name, kind, patch, metav1.PatchOptions{FieldManager: fieldmanager.RollcallName, DryRun: dryRun})
 }
 
 // dryRunPatch checks by a dry run that the API server would accept a merge patch.
-func (w fencedObject[T]) dryRunPatch(ctx context.Context, patch []byte) error {
+func (w tokenCheckedObject[T]) dryRunPatch(ctx context.Context, patch []byte) error {
 	return kube.RetryIdempotentWrite(ctx, func() error {
 		_, err := w.patch(ctx, types.MergePatchType, patch, metav1.DryRunAll)
 		return w.wrapAPIError(err)
 	})
 }
 
-func (w fencedObject[T]) wrapAPIError(err error) error {
+func (w tokenCheckedObject[T]) wrapAPIError(err error) error {
 	return kube.WrapAPIError(err, "patch", w.name.Resource()+"s.apps", w.namespace, w.name.Name)
 }

@@ -27,12 +27,12 @@ func IsImmutableRevision(revision string) bool {
 }
 
 // operatorPodState returns the state of a node that runs in an operator's pod. pod is nil while the pod does not exist.
-func operatorPodState(order roster.Layout, ordinal int, pod *corev1.Pod) NodeState {
-	name := order.PodName(ordinal)
+func operatorPodState(layout roster.Layout, ordinal int, pod *corev1.Pod) NodeState {
+	name := layout.PodName(ordinal)
 	// Rollcall cannot see whether the operator will recreate a missing pod. It assumes so for non-validator nodes, and
 	// for the validators that status.members lists as part of the network. While that list is empty, it assumes so for
 	// all nodes.
-	expected := roster.IsFollower(ordinal) || !order.HasMembers() || order.Members().Has(order.ValidatorOf(ordinal))
+	expected := roster.IsFollower(ordinal) || !layout.HasMembers() || layout.Members().Has(layout.ValidatorOf(ordinal))
 	if pod == nil && !expected {
 		return NodeState{NoPodReason: "pod " + name + " does not exist"}
 	}

@@ -25,14 +25,14 @@ func IsFinished(pod *corev1.Pod) bool {
 
 // podSelection collects the pods of chain nodes that have no StatefulSet. Its maps are keyed by the node's ordinal.
 type podSelection struct {
-	order   roster.Layout
+	layout  roster.Layout
 	nodes   roster.Ordinals
 	matches map[int]func(*corev1.Pod) bool
 	pods    map[int][]*corev1.Pod
 }
 
 func newSelection(o roster.Layout, nodes roster.Ordinals) (*podSelection, error) {
-	s := &podSelection{order: o, nodes: nodes, matches: map[int]func(*corev1.Pod) bool{}, pods: map[int][]*corev1.Pod{}}
+	s := &podSelection{layout: o, nodes: nodes, matches: map[int]func(*corev1.Pod) bool{}, pods: map[int][]*corev1.Pod{}}
 	for _, ordinal := range nodes {
 		switch w := o.Workload(ordinal); w.Kind {
 		case roster.Deployment:
@@ -73,17 +73,17 @@ func currentPod(all []*corev1.Pod) *corev1.Pod {
 func (s *podSelection) pod(ordinal int) (*corev1.Pod, error) {
 	const risk = "two processes with the same consensus key would double-sign"
 	activePods := slices.DeleteFunc(slices.Clone(s.pods[ordinal]), func(pod *corev1.Pod) bool { return pod.DeletionTimestamp != nil })
-	switch owner := s.order.Workload(ordinal); {
+	switch owner := s.layout.Workload(ordinal); {
 	case len(activePods) < 2 || roster.IsFollower(ordinal):
 		return currentPod(s.pods[ordinal]), nil
 	case owner.Kind == roster.Deployment:
 		return nil, fault.New(fault.Refused, "%s has pods %s and %s: "+risk, owner, activePods[0].Name, activePods[1].Name).
-			WithAdvice("give it one replica and the strategy Recreate: %s", remedy.Kubectl("edit %s", owner.Path()).InNamespace(s.order.Namespace()))
+			WithAdvice("give it one replica and the strategy Recreate: %s", remedy.Kubectl("edit %s", owner.Path()).InNamespace(s.layout.Namespace()))
 	}
 	return nil, fault.New(fault.Refused, "the selector of %s matches pods %s and %s: "+risk,
-		s.order.DisplayName(ordinal), activePods[0].Name, activePods[1].Name).
+		s.layout.DisplayName(ordinal), activePods[0].Name, activePods[1].Name).
 		WithAdvice("stop one of them, or narrow the selector in spec.workload.nodes: %s",
-			remedy.Kubectl("get pods -l '%s'", s.order.NodeSpec(ordinal).Selector).InNamespace(s.order.Namespace()))
+			remedy.Kubectl("get pods -l '%s'", s.layout.NodeSpec(ordinal).Selector).InNamespace(s.layout.Namespace()))
 }
 
 // addTo adds a NodeState for each node of the selection. For a Deployment, it sets only the pod, and addDeployments
@@ -107,7 +107,7 @@ func (s *podSelection) addTo(states *NodeStates) error {
 			continue
 		}
 		if other, taken := ordinalByPod[pod.Name]; taken {
-			return fault.New(fault.Config, "pod %s is described as both %s and %s", pod.Name, s.order.DisplayName(other), s.order.DisplayName(ordinal)).
+			return fault.New(fault.Config, "pod %s is described as both %s and %s", pod.Name, s.layout.DisplayName(other), s.layout.DisplayName(ordinal)).
 				WithAdvice("in spec.workload, give each node its own workload, or a selector that matches only its own pod")
 		}
 		ordinalByPod[pod.Name], podNames[ordinal] = ordinal, pod.Name
@@ -117,8 +117,8 @@ func (s *podSelection) addTo(states *NodeStates) error {
 
 func (s *podSelection) nodeState(ordinal int, pod *corev1.Pod) NodeState {
 	switch {
-	case s.order.Workload(ordinal).Kind == roster.OperatorPod:
-		return operatorPodState(s.order, ordinal, pod)
+	case s.layout.Workload(ordinal).Kind == roster.OperatorPod:
+		return operatorPodState(s.layout, ordinal, pod)
 	case pod == nil:
 		return NodeState{NoPodReason: s.noPodReason(ordinal)}
 	}
@@ -126,22 +126,22 @@ func (s *podSelection) nodeState(ordinal int, pod *corev1.Pod) NodeState {
 }
 
 func (s *podSelection) noPodReason(ordinal int) string {
-	if s.order.IsWatchOnly(ordinal) {
-		return "no pod matches the selector " + s.order.NodeSpec(ordinal).Selector
+	if s.layout.IsWatchOnly(ordinal) {
+		return "no pod matches the selector " + s.layout.NodeSpec(ordinal).Selector
 	}
-	return s.order.Workload(ordinal).String() + " has no pod"
+	return s.layout.Workload(ordinal).String() + " has no pod"
 }
 
 // selectPod returns the pod of a node whose pod has no fixed name, because it belongs to a Deployment or is found by a
 // selector.
-func selectPod(ctx context.Context, clients *kube.Clients, order roster.Layout, ordinal int) (*corev1.Pod, error) {
-	s, err := newSelection(order, []int{ordinal})
+func selectPod(ctx context.Context, clients *kube.Clients, layout roster.Layout, ordinal int) (*corev1.Pod, error) {
+	s, err := newSelection(layout, []int{ordinal})
 	if err != nil {
 		return nil, err
 	}
 	// Without a selector, the node runs in a Deployment. All pods of Deployments have the label pod-template-hash.
-	selector := cmp.Or(order.NodeSpec(ordinal).Selector, appsv1.DefaultDeploymentUniqueLabelKey)
-	if err := eachPod(ctx, clients.ForCluster(order.Cluster(ordinal)), selector, s.collect); err != nil {
+	selector := cmp.Or(layout.NodeSpec(ordinal).Selector, appsv1.DefaultDeploymentUniqueLabelKey)
+	if err := eachPod(ctx, clients.ForCluster(layout.Cluster(ordinal)), selector, s.collect); err != nil {
 		return nil, err
 	}
 	p, err := s.pod(ordinal)

@@ -16,8 +16,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/internal/concurrent"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -67,10 +67,10 @@ func Revision(pod *corev1.Pod) string {
 // separate workloads.
 type commonWorkloads struct {
 	client *kube.Clients
-	order  roster.Layout
-	// mayBeUnreadable reports whether the caller of List accepts that a node's cluster cannot be read. If it is nil,
+	layout roster.Layout
+	// toleratesUnreadable reports whether the caller of List accepts that a node's cluster cannot be read. If it is nil,
 	// the caller accepts that for no node.
-	mayBeUnreadable     func(ordinal int) bool
+	toleratesUnreadable func(ordinal int) bool
 	replicaSetTemplates *sync.Map // the cache for deployment.templates
 }
 
@@ -79,7 +79,7 @@ type commonWorkloads struct {
 const maxConcurrentWorkloads = 32
 
 func (w commonWorkloads) statefulSetFor(ordinal int) *statefulSet {
-	return &statefulSet{w.client.ForCluster(w.order.Cluster(ordinal)), w.order.StatefulSetName(ordinal)}
+	return &statefulSet{w.client.ForCluster(w.layout.Cluster(ordinal)), w.layout.StatefulSetName(ordinal)}
 }
 
 // OwnerOf returns the workload that would replace a pod; the zero value for none.
@@ -98,7 +98,7 @@ func OwnerOf(pod *corev1.Pod) roster.Workload {
 
 // Recreate implements Workloads.
 func (w commonWorkloads) Recreate(ctx context.Context, replacements []Replacement, auth WriteAuth) error {
-	ordinalByWorkload, podsByWorkload := w.order.Workloads(), map[roster.Workload][]Replacement{}
+	ordinalByWorkload, podsByWorkload := w.layout.Workloads(), map[roster.Workload][]Replacement{}
 	for _, r := range replacements {
 		owner := OwnerOf(r.Pod)
 		if _, known := ordinalByWorkload[owner]; !known {
@@ -114,7 +114,7 @@ func (w commonWorkloads) Recreate(ctx context.Context, replacements []Replacemen
 		case roster.Deployment:
 			return w.deployment(node).recreate(ctx, owned[0], auth)
 		case roster.OperatorPod:
-			return deleteIfStillAllowed(ctx, w.client.ForCluster(w.order.Cluster(node)), owned[0], auth)
+			return deleteIfStillAllowed(ctx, w.client.ForCluster(w.layout.Cluster(node)), owned[0], auth)
 		default:
 			return w.statefulSetFor(node).recreateByRevision(ctx, owned, auth)
 		}
@@ -161,7 +161,7 @@ func (w *statefulSet) recreate(ctx context.Context, pods []Replacement, revision
 		return w.deletePods(ctx, pods, strategyChangesNext || onDeleteReasonOf(set) == OnDeleteForRestart, auth)
 	case revision == set.Status.CurrentRevision &&
 		(!usesOnDelete(set) || onDeleteReasonOf(set) != ""): // the partition gives this revision, so duringRestart stays empty
-	case revision == set.Status.UpdateRevision && pods[0].KeepPinned && !control.Disabled("pin-revision"):
+	case revision == set.Status.UpdateRevision && pods[0].KeepPinned && !guardswitch.DisabledByTest("pin-revision"):
 		// The pin keeps a pod that is lost later from returning to the previous revision.
 		duringRestart = OnDeleteForPin
 	case revision == set.Status.UpdateRevision:
@@ -207,7 +207,7 @@ func (w *statefulSet) restoreStrategy(ctx context.Context, reason OnDeleteReason
 func (w *statefulSet) setStrategyUnlessEdited(ctx context.Context, checked *appsv1.StatefulSet, reason OnDeleteReason, auth WriteAuth) error {
 	wasEdited := func(current *appsv1.StatefulSet) bool {
 		return reason != "" && !apiequality.Semantic.DeepEqual(current.Spec.Template, checked.Spec.Template) &&
-			!control.Disabled("recheck-template")
+			!guardswitch.DisabledByTest("recheck-template")
 	}
 	current, err := w.write(ctx, auth, func(current *appsv1.StatefulSet) statefulSetWrite {
 		if wasEdited(current) {

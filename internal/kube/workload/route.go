@@ -16,15 +16,15 @@ import (
 // real pod names vary, the transport looks up the current pod. If the node's entry in spec.workload.nodes sets podPort,
 // that port replaces the request's port.
 func NewNodeTransport(c *kube.Clients, vnet *v1alpha1.ValidatorNetwork) http.RoundTripper {
-	transport := &router{clients: c, order: roster.LayoutOf(vnet), ordinals: map[string]int{}, pods: map[int]string{}}
+	transport := &router{clients: c, layout: roster.LayoutOf(vnet), ordinals: map[string]int{}, pods: map[int]string{}}
 	for _, node := range vnet.Spec.Workload.Nodes {
-		if ordinal, ok := transport.order.Ordinal(node.Name); ok {
-			transport.ordinals[transport.order.PodName(ordinal)] = ordinal
+		if ordinal, ok := transport.layout.Ordinal(node.Name); ok {
+			transport.ordinals[transport.layout.PodName(ordinal)] = ordinal
 		}
 	}
-	if transport.order.IsMultiCluster() || len(vnet.Spec.Workload.Followers) > 0 {
-		for _, ordinal := range transport.order.NamedNodes() {
-			transport.ordinals[transport.order.PodName(ordinal)] = ordinal
+	if transport.layout.IsMultiCluster() || len(vnet.Spec.Workload.Followers) > 0 {
+		for _, ordinal := range transport.layout.NamedNodes() {
+			transport.ordinals[transport.layout.PodName(ordinal)] = ordinal
 		}
 	}
 	return transport
@@ -32,7 +32,7 @@ func NewNodeTransport(c *kube.Clients, vnet *v1alpha1.ValidatorNetwork) http.Rou
 
 type router struct {
 	clients  *kube.Clients
-	order    roster.Layout
+	layout   roster.Layout
 	ordinals map[string]int // by host
 
 	mu   sync.Mutex
@@ -45,17 +45,17 @@ func (r *router) RoundTrip(request *http.Request) (*http.Response, error) {
 	// A host that is not in r.ordinals is a pod of the validators' shared StatefulSet. ordinal is then 0, which selects
 	// that StatefulSet's cluster.
 	ordinal, isListed := r.ordinals[pod]
-	proxy := kube.PodProxyTransport{Clients: r.clients.ForCluster(r.order.Cluster(ordinal))}
+	proxy := kube.PodProxyTransport{Clients: r.clients.ForCluster(r.layout.Cluster(ordinal))}
 	if !isListed {
 		return proxy.RoundTrip(request)
 	}
-	if podPort := r.order.NodeSpec(ordinal).PodPort; podPort != 0 {
+	if podPort := r.layout.NodeSpec(ordinal).PodPort; podPort != 0 {
 		port = strconv.Itoa(int(podPort))
 	}
-	if r.order.PodNameVaries(ordinal) {
+	if r.layout.PodNameVaries(ordinal) {
 		pod = r.cachedPod(ordinal)
 		if pod == "" {
-			p, err := selectPod(request.Context(), r.clients, r.order, ordinal)
+			p, err := selectPod(request.Context(), r.clients, r.layout, ordinal)
 			if err != nil {
 				return nil, err
 			}

@@ -61,8 +61,8 @@ func (u *NodeStates) addSeparate(sets map[string]*appsv1.StatefulSet, selected *
 	return selected.addTo(u)
 }
 
-func separateNodeState(order roster.Layout, set *appsv1.StatefulSet, ordinal int) NodeState {
-	state := nodeStateOf(order, set, max(0, int(order.NodeSpec(ordinal).Replica)-firstOrdinal(set)))
+func separateNodeState(layout roster.Layout, set *appsv1.StatefulSet, ordinal int) NodeState {
+	state := nodeStateOf(layout, set, max(0, int(layout.NodeSpec(ordinal).Replica)-firstOrdinal(set)))
 	if !state.ExpectsPod {
 		state.NoPodReason = fmt.Sprintf("StatefulSet %s is scaled to %d", set.Name, Replicas(set))
 	}
@@ -71,20 +71,20 @@ func separateNodeState(order roster.Layout, set *appsv1.StatefulSet, ordinal int
 
 // checkReplicas returns an error if a StatefulSet that runs a validator has a pod that the network does not describe.
 // That pod could have the same consensus key.
-func checkReplicas(order roster.Layout, set *appsv1.StatefulSet, nodes roster.Ordinals) error {
+func checkReplicas(layout roster.Layout, set *appsv1.StatefulSet, nodes roster.Ordinals) error {
 	described := map[string]int{} // by pod
 	for _, ordinal := range nodes {
-		if other, taken := described[order.PodName(ordinal)]; taken {
-			return fault.New(fault.Config, "StatefulSet %s is described as both %s and %s", set.Name, order.DisplayName(other), order.DisplayName(ordinal)).
+		if other, taken := described[layout.PodName(ordinal)]; taken {
+			return fault.New(fault.Config, "StatefulSet %s is described as both %s and %s", set.Name, layout.DisplayName(other), layout.DisplayName(ordinal)).
 				WithAdvice("in spec.workload.nodes, give each node its own StatefulSet or its own replica")
 		}
-		described[order.PodName(ordinal)] = ordinal
+		described[layout.PodName(ordinal)] = ordinal
 	}
 	first := nodes[0] // followers are sorted last, so if this node is a follower, all of them are
 	switch alone := len(nodes) == 1; {
-	case roster.IsFollower(first), alone && Replicas(set) <= 1 && order.NodeSpec(first).Replica == 0:
+	case roster.IsFollower(first), alone && Replicas(set) <= 1 && layout.NodeSpec(first).Replica == 0:
 		return nil
-	case alone && Replicas(set) > 1 && !order.SharesSigner(first):
+	case alone && Replicas(set) > 1 && !layout.SharesSigner(first):
 		return fault.New(fault.Refused, "StatefulSet %s/%s has %d replicas: two processes with the same consensus key would double-sign",
 			set.Namespace, set.Name, Replicas(set)).
 			WithAdvice("run: %s; only if each pod has its own key, or one remote signer serves all pods, describe each in spec.workload.nodes instead",
@@ -96,9 +96,9 @@ func checkReplicas(order roster.Layout, set *appsv1.StatefulSet, nodes roster.Or
 			continue
 		}
 		err := fault.New(fault.Config, "the network does not describe pod %s, so a roll or an upgrade would omit it", pod)
-		if order.SharesSigner(first) {
+		if layout.SharesSigner(first) {
 			return err.WithAdvice("add {name: %s, statefulSet: %s, replica: %d, signsFor: %s, rpc: URL} to spec.workload.nodes, or scale the StatefulSet down",
-				pod, set.Name, replica, order.Name(order.ValidatorOf(first)))
+				pod, set.Name, replica, layout.Name(layout.ValidatorOf(first)))
 		}
 		return err.WithAdvice(
 			"add %s to spec.workload.names and {name: %s, statefulSet: %s, replica: %d} to spec.workload.nodes, or scale the StatefulSet down",

@@ -73,14 +73,14 @@ func firstOrdinal(set *appsv1.StatefulSet) int {
 func (w *SingleStatefulSet) Layout(ctx context.Context) (roster.Layout, error) {
 	set, err := w.Get(ctx)
 	if err != nil {
-		return w.order, err
+		return w.layout, err
 	}
-	return w.order.WithFirstOrdinal(firstOrdinal(set)), nil
+	return w.layout.WithFirstOrdinal(firstOrdinal(set)), nil
 }
 
 // List implements Workloads.
 func (w *SingleStatefulSet) List(ctx context.Context) (*NodeStates, error) {
-	if err := w.order.CheckClusters(); err != nil {
+	if err := w.layout.CheckClusters(); err != nil {
 		return nil, err
 	}
 	set, err := w.Get(ctx)
@@ -91,12 +91,12 @@ func (w *SingleStatefulSet) List(ctx context.Context) (*NodeStates, error) {
 	if err != nil {
 		return nil, err
 	}
-	u := NodeStatesOf(w.order, set)
+	u := NodeStatesOf(w.layout, set)
 	for ordinal, p := range pods {
 		u.setPod(ordinal, p)
 	}
-	u.setCluster(w.order.Cluster(0))
-	if err := w.addFromClusters(ctx, u, w.order.AuxiliaryNodes(), ""); err != nil {
+	u.setCluster(w.layout.Cluster(0))
+	if err := w.addFromClusters(ctx, u, w.layout.AuxiliaryNodes(), ""); err != nil {
 		return nil, err
 	}
 	if err := w.images.restore(ctx, w.clients, u); err != nil {
@@ -120,10 +120,10 @@ func (u *NodeStates) WithValidator(ordinal int) *NodeStates {
 }
 
 // NodeStatesOf returns a NodeState, without its pod, for each replica of a StatefulSet.
-func NodeStatesOf(order roster.Layout, set *appsv1.StatefulSet) *NodeStates {
-	u := &NodeStates{Layout: order.WithFirstOrdinal(firstOrdinal(set)), SharedStatefulSet: set, ByOrdinal: map[int]NodeState{}}
+func NodeStatesOf(layout roster.Layout, set *appsv1.StatefulSet) *NodeStates {
+	u := &NodeStates{Layout: layout.WithFirstOrdinal(firstOrdinal(set)), SharedStatefulSet: set, ByOrdinal: map[int]NodeState{}}
 	for ordinal := firstOrdinal(set); ordinal < firstOrdinal(set)+Replicas(set); ordinal++ {
-		u.ByOrdinal[ordinal] = nodeStateOf(order, set, ordinal-firstOrdinal(set))
+		u.ByOrdinal[ordinal] = nodeStateOf(layout, set, ordinal-firstOrdinal(set))
 	}
 	return u
 }
@@ -266,7 +266,7 @@ func (w *statefulSet) scale(ctx context.Context, auth WriteAuth, desired func(*a
 	return changed, nil
 }
 
-// change patches the fields and annotations that desired returns, like fencedObject.change. It returns an error for a
+// change patches the fields and annotations that desired returns, like tokenCheckedObject.change. It returns an error for a
 // change that the StatefulSet's Kubernetes operator would revert.
 func (w *statefulSet) change(
 	ctx context.Context, verb string, auth WriteAuth, desired func(*appsv1.StatefulSet) (spec map[string]any, annotations map[string]string),
@@ -281,9 +281,9 @@ func (w *statefulSet) change(
 	})
 }
 
-func (w *statefulSet) object() fencedObject[*appsv1.StatefulSet] {
+func (w *statefulSet) object() tokenCheckedObject[*appsv1.StatefulSet] {
 	ns := w.clients.Namespace
-	return fencedObject[*appsv1.StatefulSet]{
+	return tokenCheckedObject[*appsv1.StatefulSet]{
 		roster.Workload{Kind: roster.StatefulSet, Name: w.name}, ns, w.Get, w.clients.Kube.AppsV1().StatefulSets(ns).Patch,
 	}
 }

@@ -16,13 +16,13 @@ func (w commonWorkloads) SetRunning(ctx context.Context, ordinal int, running bo
 	if running {
 		replicas = 1
 	}
-	switch owner := w.order.Workload(ordinal); {
+	switch owner := w.layout.Workload(ordinal); {
 	case owner.Kind == roster.Deployment:
 		return w.deployment(ordinal).scale(ctx, replicas, auth)
-	case w.order.LacksPodTemplate(ordinal):
-		return w.order.RequirePodTemplate(ordinal)
-	case w.order.SharesStatefulSet(ordinal):
-		return fault.New(fault.Refused, "%s cannot be started or stopped alone in %s", w.order.DisplayName(ordinal), owner).
+	case w.layout.LacksPodTemplate(ordinal):
+		return w.layout.RequirePodTemplate(ordinal)
+	case w.layout.SharesStatefulSet(ordinal):
+		return fault.New(fault.Refused, "%s cannot be started or stopped alone in %s", w.layout.DisplayName(ordinal), owner).
 			WithAdvice("move it to a StatefulSet of its own")
 	}
 	// Keep a GitOps tool from restoring the replicas while the node is stopped.

@@ -8,9 +8,9 @@ import (
 	"github.com/sethvargo/go-retry"
 	appsv1 "k8s.io/api/apps/v1"
 
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 )
 
 // The update strategy of a StatefulSet decides which revision a recreated pod gets. A pod below the partition gets
@@ -103,11 +103,11 @@ func isRolledOut(set *appsv1.StatefulSet) bool {
 // before the pin. Unlike isRolledOut, it is true even if the template has been edited again since. The pin has then
 // served its purpose, and keeping OnDelete would only give that untested template to every recreated pod.
 func rolledOutSincePin(set *appsv1.StatefulSet) bool {
-	return pinIsStale(set) && isStatusCurrent(set) && set.Status.CurrentReplicas == set.Status.Replicas
+	return hasAdvancedSincePin(set) && isStatusCurrent(set) && set.Status.CurrentReplicas == set.Status.Replicas
 }
 
-// pinIsStale reports whether status.currentRevision has advanced since the StatefulSet was pinned.
-func pinIsStale(set *appsv1.StatefulSet) bool {
+// hasAdvancedSincePin reports whether status.currentRevision has advanced since the StatefulSet was pinned.
+func hasAdvancedSincePin(set *appsv1.StatefulSet) bool {
 	from := set.Annotations[pinnedFromAnnotation]
 	return from != "" && from != set.Status.CurrentRevision
 }
@@ -131,11 +131,11 @@ func strategyPatch(set *appsv1.StatefulSet, reason OnDeleteReason, newTemplate b
 	switch {
 	// The earlier pin has served its purpose, and the StatefulSet is pinned again for a newer template. Only
 	// pinnedFromAnnotation changes.
-	case staysPinned && pinIsStale(set) && hasPendingTemplate:
+	case staysPinned && hasAdvancedSincePin(set) && hasPendingTemplate:
 		return map[string]any{}, newAnnotations
 	// Keep the strategy if the user has chosen OnDelete, or if it is already the requested strategy. Only remove
 	// annotations that are left over from an earlier OnDelete of Rollcall.
-	case usesOnDelete(set) && current == "" && !control.Disabled("respect-on-delete"), current == reason && isRolloutPaused(set):
+	case usesOnDelete(set) && current == "" && !guardswitch.DisabledByTest("respect-on-delete"), current == reason && isRolloutPaused(set):
 		if current == "" && set.Annotations[OnDeleteAnnotation] != "" {
 			return map[string]any{}, clearedAnnotations
 		}

@@ -15,9 +15,9 @@ import (
 // StatefulSetOf returns the StatefulSet that runs a node. For a Deployment or a Kubernetes operator's pod, it returns a
 // view: an in-memory StatefulSet with that object's metadata, replicas and pod template. A view must not be written to
 // the API server.
-func StatefulSetOf(ctx context.Context, c *kube.Clients, order roster.Layout, ordinal int) (*appsv1.StatefulSet, error) {
-	c = c.ForCluster(order.Cluster(ordinal))
-	switch w := order.Workload(ordinal); w.Kind {
+func StatefulSetOf(ctx context.Context, c *kube.Clients, layout roster.Layout, ordinal int) (*appsv1.StatefulSet, error) {
+	c = c.ForCluster(layout.Cluster(ordinal))
+	switch w := layout.Workload(ordinal); w.Kind {
 	case roster.Deployment:
 		d, err := deployment{clients: c, name: w.Name}.get(ctx)
 		if err != nil {

@@ -13,10 +13,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube"
 )
 
-// ownershipReason is the reason field of a kubelet event. The event reports that changing the ownership of a volume's
+// chownEventReason is the reason field of a kubelet event. The event reports that changing the ownership of a volume's
 // files to the pod's fsGroup is slow. The event is sent after 30 seconds, and then every minute
 // (pkg/volume/volume_linux.go).
-const ownershipReason = "VolumePermissionChangeInProgress"
+const chownEventReason = "VolumePermissionChangeInProgress"
 
 var processedFiles = regexp.MustCompile(`processed (\d+) files`)
 
@@ -26,7 +26,7 @@ func VolumeChownProgress(ctx context.Context, clients *kube.Clients, pod *corev1
 	if pod.Spec.NodeName == "" || !IsBeingCreated(pod) {
 		return ""
 	}
-	selector := fields.Set{"regarding.uid": string(pod.UID), "reason": ownershipReason}
+	selector := fields.Set{"regarding.uid": string(pod.UID), "reason": chownEventReason}
 	events, err := clients.ForPod(pod).Kube.EventsV1().Events(clients.Namespace).List(ctx,
 		metav1.ListOptions{FieldSelector: selector.String(), Limit: maxEvents})
 	if err != nil || len(events.Items) == 0 {

@@ -101,16 +101,16 @@ func NewAllowingUnreadable(clients *kube.Clients, vnet *v1alpha1.ValidatorNetwor
 
 // NewAllowingUnreadableFor is like NewAllowingUnreadable, but only for the nodes for which mayBeUnreadable returns true.
 func NewAllowingUnreadableFor(c *kube.Clients, vnet *v1alpha1.ValidatorNetwork, mayBeUnreadable func(ordinal int) bool) Workloads {
-	order := roster.LayoutOf(vnet)
-	if order.HasNamedValidators() {
+	layout := roster.LayoutOf(vnet)
+	if layout.HasNamedValidators() {
 		anyJoined := slices.ContainsFunc(vnet.Status.Roster, func(e v1alpha1.RosterEntry) bool { return e.JoinedHeight > 0 })
 		return &namedWorkloads{
-			clients: c, commonWorkloads: commonWorkloads{c, order, mayBeUnreadable, &sync.Map{}}, copySource: vnet.Spec.Workload.Template,
+			clients: c, commonWorkloads: commonWorkloads{c, layout, mayBeUnreadable, &sync.Map{}}, copySource: vnet.Spec.Workload.Template,
 			secret: vnet.Spec.Keys.Secret, hasRunInMultiCluster: vnet.Spec.Clusters != nil && anyJoined,
 		}
 	}
-	single := NewSingle(c, order)
-	single.mayBeUnreadable = mayBeUnreadable
+	single := NewSingle(c, layout)
+	single.toleratesUnreadable = mayBeUnreadable
 	return single
 }
 
@@ -118,7 +118,7 @@ func NewAllowingUnreadableFor(c *kube.Clients, vnet *v1alpha1.ValidatorNetwork, 
 func NewSingle(clients *kube.Clients, o roster.Layout) *SingleStatefulSet {
 	return &SingleStatefulSet{
 		statefulSet:     statefulSet{clients.ForCluster(o.Cluster(0)), o.StatefulSetPattern()},
-		commonWorkloads: commonWorkloads{client: clients, order: o, replicaSetTemplates: &sync.Map{}},
+		commonWorkloads: commonWorkloads{client: clients, layout: o, replicaSetTemplates: &sync.Map{}},
 	}
 }
 
@@ -181,13 +181,13 @@ func (u NodeState) IsOnDeleteObsolete() bool {
 
 // nodeStateOf returns the state, without the pod, of the replica at an index of a StatefulSet. The index counts from the
 // first ordinal.
-func nodeStateOf(order roster.Layout, set *appsv1.StatefulSet, index int) NodeState {
+func nodeStateOf(layout roster.Layout, set *appsv1.StatefulSet, index int) NodeState {
 	node := templateNodeContainer(set)
 	state := NodeState{
 		ExpectsPod: index < Replicas(set), TemplateRevision: set.Status.UpdateRevision, NextPodRevision: nextRevision(set, index), TemplateImage: node.Image,
 		HasUnobservedChange: !isStatusCurrent(set), IsRolloutPaused: isRolloutPaused(set), OnDeleteReason: onDeleteReasonOf(set),
-		RunsCosmovisor: runsCosmovisor(order, node), HaltHeight: HaltHeight(node), HaltVariable: HaltVariable(node),
-		TemplateImages: Images(&set.Spec.Template.Spec), Settings: settingsOf(set), SuggestsCosmovisor: suggestsCosmovisor(order, node),
+		RunsCosmovisor: runsCosmovisor(layout, node), HaltHeight: HaltHeight(node), HaltVariable: HaltVariable(node),
+		TemplateImages: Images(&set.Spec.Template.Spec), Settings: settingsOf(set), SuggestsCosmovisor: suggestsCosmovisor(layout, node),
 	}
 	state.CanUnpin = state.OnDeleteReason == OnDeleteForPin && (isRolledOut(set) || rolledOutSincePin(set))
 	if !usesOnDelete(set) || state.OnDeleteReason != "" {

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
-	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
@@ -15,7 +15,7 @@ import (
 // CronJob, or continuously in a Deployment called the watcher.
 
 const (
-	// stallAfterRuns is how often a repair runs with unchanged inputs (see identifyWork) before it counts as stalled.
+	// stallAfterRuns is how often a repair runs with unchanged inputs (see identifyRepair) before it counts as stalled.
 	stallAfterRuns = 2
 	// deferralPeriod is how long a stalled repair is postponed if its last run was slow. Each run holds the network's
 	// lock, so without this pause a user could hardly start an operation.
@@ -52,7 +52,7 @@ func decideRetry(attempt v1alpha1.Attempt, repair *Repair, urgent bool, now time
 	sinceLastRun := max(0, now.Sub(attempt.FinishedAt.Time))
 	if result.stalled && attempt.Waited &&
 		!urgent && sinceLastRun < deferralPeriod &&
-		!control.Disabled("defer-failing-repairs") {
+		!guardswitch.DisabledByTest("defer-failing-repairs") {
 		result.deferred = true
 		return result
 	}
@@ -67,7 +67,7 @@ func decideRetry(attempt v1alpha1.Attempt, repair *Repair, urgent bool, now time
 
 // retryOf returns the record of a repair's earlier runs, and the decision about its next run.
 func (f *finder) retryOf(repair *Repair) (v1alpha1.Attempt, retryDecision) {
-	attempt := network.AttemptOf(f.vnet, f.identifyWork(repair))
+	attempt := network.AttemptOf(f.vnet, f.identifyRepair(repair))
 	return attempt, decideRetry(attempt, repair, f.isUrgent(repair), f.options.Now)
 }
 
@@ -96,7 +96,7 @@ func (f *finder) backoff(repair *Repair) time.Duration {
 // setRetrySchedule adds the chosen repair's ID and backoff to the report.
 func (f *finder) setRetrySchedule() {
 	if f.Repair != nil {
-		f.Work, f.Backoff = f.identifyWork(f.Repair), f.backoff(f.Repair)
+		f.Work, f.Backoff = f.identifyRepair(f.Repair), f.backoff(f.Repair)
 	}
 }
 

@@ -21,20 +21,20 @@ const (
 
 // reportClusters reports the nodes whose cluster cannot be read, or differs from the spec.
 func (f *finder) reportClusters() {
-	if !f.order.IsMultiCluster() {
+	if !f.layout.IsMultiCluster() {
 		return
 	}
 	for _, ordinal := range f.observed.NodeStates.UnreadableNodes() {
 		state := f.observed.NodeStates.ByOrdinal[ordinal]
 		action := remedy.New("not repaired: do not start its key elsewhere; restore the cluster, or if it is lost, run %s",
-			remedy.Replace(f.order.Name(f.order.ValidatorOf(ordinal))))
+			remedy.Replace(f.layout.Name(f.layout.ValidatorOf(ordinal))))
 		if !fault.HasCode(state.ClusterErr, fault.Transient) {
 			action = remedy.New("not repaired: renew the credentials and permissions with %s", remedy.AddCluster(state.Cluster))
 		}
-		f.add(ClusterUnknown, f.order.Name(ordinal), "may still be signing in cluster "+state.Cluster+", which cannot be read", action)
+		f.add(ClusterUnknown, f.layout.Name(ordinal), "may still be signing in cluster "+state.Cluster+", which cannot be read", action)
 	}
 	for _, ordinal := range f.desired {
-		actual, specified, name := f.order.Cluster(ordinal), f.order.SpecifiedCluster(ordinal), f.order.Name(ordinal)
+		actual, specified, name := f.layout.Cluster(ordinal), f.layout.SpecifiedCluster(ordinal), f.layout.Name(ordinal)
 		if actual != specified && specified != "" && network.TransitionOf(f.vnet, ordinal) == nil {
 			f.add(ClusterChanged, name, fmt.Sprintf("runs in cluster %s, but the spec specifies %s", actual, specified),
 				remedy.New("not repaired: revert the edit, or run %s", remedy.Handover(name).WithParameter(operation.ParamTo, specified)))
@@ -54,7 +54,7 @@ func (f *finder) clusterWaitReason() string {
 	}
 	needed := f.observed.NodeStates.UnreadableNodes().Union(f.desired)
 	i := slices.IndexFunc(needed, func(ordinal int) bool {
-		return f.observed.NodeStates.ByOrdinal[ordinal].ClusterErr != nil && !f.order.IsRetired(f.order.ValidatorOf(ordinal))
+		return f.observed.NodeStates.ByOrdinal[ordinal].ClusterErr != nil && !f.layout.IsRetired(f.layout.ValidatorOf(ordinal))
 	})
 	if i < 0 {
 		return ""

@@ -91,7 +91,7 @@ type finder struct {
 	observed *census.Census // nil if the chain cannot be queried
 	options  Options
 	Report
-	order   roster.Layout
+	layout  roster.Layout
 	desired roster.Ordinals // the validators that the network should have
 	// blockedPods are the validators whose lost pods an OrderedReady StatefulSet does not recreate, because a pod with
 	// a lower ordinal is not ready.
@@ -104,13 +104,13 @@ type finder struct {
 	scaleUpBlockers []remedy.Advice
 	// hasStalledTransition is true if a node's unfinished restart or key change needs a user.
 	hasStalledTransition bool
-	// inputsDigest caches the result of digestFacts.
+	// inputsDigest caches the result of digestInputs.
 	inputsDigest []byte
 }
 
 // Find compares the network's desired state with the census. The caller must ensure that no operation is running.
 func Find(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, options Options) Report {
-	f := &finder{vnet: vnet, observed: observed, options: options, order: observed.NodeStates.Layout, toAdd: map[int]bool{}, toRemove: map[int]bool{}}
+	f := &finder{vnet: vnet, observed: observed, options: options, layout: observed.NodeStates.Layout, toAdd: map[int]bool{}, toRemove: map[int]bool{}}
 	f.Height, f.Interval, f.Power = observed.Height, observed.BlockInterval, observed.Power
 	f.FaultTolerance = observed.TolerableFailures(census.RequiredSignedBlocks(vnet))
 	f.blockedPods = plan.BlockedByStalledPod(vnet, observed.NodeStates)
@@ -203,7 +203,7 @@ func (f *finder) compareStatus() {
 		entry := network.RosterEntryOf(f.vnet, validator.Ordinal)
 		if validator.SetEntry != nil &&
 			f.desired.Has(validator.Ordinal) && (entry == nil || entry.JoinedHeight == 0) {
-			unrecorded = append(unrecorded, f.order.Name(validator.Ordinal))
+			unrecorded = append(unrecorded, f.layout.Name(validator.Ordinal))
 		}
 	}
 	// A network that was just adopted from existing workloads has no status yet, which is not drift. This

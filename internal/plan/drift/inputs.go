@@ -15,18 +15,18 @@ import (
 // If a repair has run twice with the same inputs and is still needed, Rollcall asks a user for help, and retries less
 // often. This file defines those inputs, and hashes them.
 
-// identifyWork identifies a repair by a digest of the inputs that could change its result, so that repeated attempts can
+// identifyRepair identifies a repair by a digest of the inputs that could change its result, so that repeated attempts can
 // be counted. It omits what changes with every run or block, such as pod UIDs and the height of a running chain.
-func (f *finder) identifyWork(repair *Repair) network.RepairID {
+func (f *finder) identifyRepair(repair *Repair) network.RepairID {
 	if f.inputsDigest == nil {
-		f.inputsDigest = f.digestFacts()
+		f.inputsDigest = f.digestInputs()
 	}
 	sum := sha256.Sum256(fmt.Appendf(nil, "%x %d %t", f.inputsDigest, repair.DesiredCount, repair.IsResumption))
 	return network.RepairID{Operation: repair.Operation, Validators: repair.DesiredCount, InputsDigest: fmt.Sprintf("%x", sum[:8])}
 }
 
-// digestFacts hashes the spec, and the state of the chain and of each node.
-func (f *finder) digestFacts() []byte {
+// digestInputs hashes the spec, and the state of the chain and of each node.
+func (f *finder) digestInputs() []byte {
 	digest := sha256.New()
 	// Hash the spec instead of using metadata.generation, which differs between the copies of a network in several
 	// clusters. Omit spec.token, which every scaling run changes.

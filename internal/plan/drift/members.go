@@ -7,7 +7,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -27,7 +27,7 @@ const (
 // validator by accident, it reports the difference, blocks the repair and returns true. The validators that have a
 // stake then count as the desired validators.
 func (f *finder) reportUnverifiedOrder(request network.DesiredCount, count, running int) bool {
-	if f.order.HasMembers() {
+	if f.layout.HasMembers() {
 		return false
 	}
 	staked := plan.StakedValidators(f.observed)
@@ -36,7 +36,7 @@ func (f *finder) reportUnverifiedOrder(request network.DesiredCount, count, runn
 	switch err := plan.CheckOrderMatchesChain(f.observed); {
 	case err != nil:
 		observation, advice = err.Err.Error(), err.Advice
-	case f.order.HasNamedValidators() && len(staked) > count && request.ChangedBy == nil:
+	case f.layout.HasNamedValidators() && len(staked) > count && request.ChangedBy == nil:
 		observation = fmt.Sprintf("the count of %d contradicts the chain: %d listed validators have a stake", count, len(staked))
 		advice = remedy.New("keep them with %s, or unstake the surplus with %s", remedy.Scale(len(staked)), remedy.Scale(count))
 	default:
@@ -58,14 +58,14 @@ func (f *finder) reportUnverifiedOrder(request network.DesiredCount, count, runn
 // reportMembership reports edits of the spec that contradict status.members. If a validator is being replaced, it also
 // adds the successor to f.toAdd, so that the successor is staked before the old validator is removed.
 func (f *finder) reportMembership() {
-	for _, ordinal := range f.order.SkippedValidators().Without(f.desired) {
-		name := f.order.Name(ordinal)
+	for _, ordinal := range f.layout.SkippedValidators().Without(f.desired) {
+		name := f.layout.Name(ordinal)
 		f.add(OrderChanged, name, "is neither a member nor retired, but precedes a member",
 			remedy.New("no stake is moved: add it with %s, or undo the edit of spec.retired or spec.workload.names",
 				remedy.Reinstate(name)))
 	}
 	for _, ordinal := range f.desired {
-		if name := f.order.Name(ordinal); f.order.IsUnlisted(ordinal) {
+		if name := f.layout.Name(ordinal); f.layout.IsUnlisted(ordinal) {
 			f.add(OrderChanged, name, "is a member, but is missing from spec.workload.names",
 				remedy.New("no stake is moved: list it again, then run %s", remedy.Remove(name)))
 			f.scaleUpBlockers = append(f.scaleUpBlockers, remedy.Text(name+" is missing from spec.workload.names"))
@@ -74,7 +74,7 @@ func (f *finder) reportMembership() {
 	leaving := func(validator census.Validator) bool {
 		return validator.SetEntry != nil && !f.desired.Has(validator.Ordinal)
 	}
-	if !slices.ContainsFunc(f.observed.Validators, leaving) || control.Disabled("replacement-first") {
+	if !slices.ContainsFunc(f.observed.Validators, leaving) || guardswitch.DisabledByTest("replacement-first") {
 		return
 	}
 	for _, validator := range plan.JoiningValidators(f.observed, f.desired) {
@@ -94,19 +94,19 @@ func (f *finder) reportUnstaked(validator *census.Validator, name string) {
 		observation = "is running, but was unstaked outside Rollcall"
 	}
 	f.toAdd[validator.Ordinal] = true
-	f.add(NotStaked, name, observation, f.setChangeAction(validator, "repair: stake"))
+	f.add(NotStaked, name, observation, f.actionForSetChange(validator, "repair: stake"))
 }
 
-// reportSurplus reports a validator that has a stake, but is not desired.
-func (f *finder) reportSurplus(validator *census.Validator, name string) {
+// reportUndesired reports a validator that has a stake, but is not desired.
+func (f *finder) reportUndesired(validator *census.Validator, name string) {
 	if !validator.StakingRecord.Status.IsEligible() {
 		return
 	}
 	observation := fmt.Sprintf("is %s on the chain, but the desired count is %d", strings.ToLower(string(validator.StakingRecord.Status)), f.TargetCount)
-	if f.order.IsRetired(validator.Ordinal) {
+	if f.layout.IsRetired(validator.Ordinal) {
 		observation = fmt.Sprintf("is %s on the chain, but is retired", strings.ToLower(string(validator.StakingRecord.Status)))
 	}
-	if !f.observed.MayHavePod(*validator) {
+	if !f.observed.MightHavePod(*validator) {
 		observation += " and its pod is gone"
 	}
 	f.toRemove[validator.Ordinal] = true
@@ -114,5 +114,5 @@ func (f *finder) reportSurplus(validator *census.Validator, name string) {
 	if f.vnet.Spec.Safety.ProtectDelegations {
 		action = "not repaired: spec.safety.protectDelegations is set"
 	}
-	f.add(StakedButNotDesired, name, observation, f.setChangeAction(validator, action))
+	f.add(StakedButNotDesired, name, observation, f.actionForSetChange(validator, action))
 }

@@ -6,8 +6,8 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
@@ -101,27 +101,27 @@ func (f *finder) lastFailed(name string, code fault.Code) bool {
 // reportTransitions reports each node's transition: a restart, key change or data replacement that has started and is
 // not verified. It returns the repair for the first transition that can continue.
 func (f *finder) reportTransitions() (next *Repair) {
-	order := roster.LayoutOf(f.vnet)
+	layout := roster.LayoutOf(f.vnet)
 	for _, ordinal := range network.NodesInTransition(f.vnet) {
 		pending := network.TransitionOf(f.vnet, ordinal)
 		switch observation := "has an unfinished " + transition.TraitsOf(pending).Noun; {
 		case pending.Kind == v1alpha1.TransitionUpgrade: // reported with its upgrade
 		case f.isUnreadable(ordinal):
-			f.add(TransitionPending, order.Name(ordinal), observation, remedy.Text("deferred while "+f.observed.NodeStates.ByOrdinal[ordinal].NoPodReason))
+			f.add(TransitionPending, layout.Name(ordinal), observation, remedy.Text("deferred while "+f.observed.NodeStates.ByOrdinal[ordinal].NoPodReason))
 		case pending.Stalled != "" && (f.observed == nil || !plan.CanResumeTransition(f.observed, ordinal, pending)):
-			f.add(TransitionPending, order.Name(ordinal), observation, network.AdviceFromMessage(f.vnet, pending.Stalled))
-			if f.desired.Has(order.ValidatorOf(ordinal)) && !f.isHalted() {
-				f.scaleUpBlockers = append(f.scaleUpBlockers, remedy.Text(order.Name(ordinal)+" "+observation))
+			f.add(TransitionPending, layout.Name(ordinal), observation, network.AdviceFromMessage(f.vnet, pending.Stalled))
+			if f.desired.Has(layout.ValidatorOf(ordinal)) && !f.isHalted() {
+				f.scaleUpBlockers = append(f.scaleUpBlockers, remedy.Text(layout.Name(ordinal)+" "+observation))
 			}
 			f.hasStalledTransition = f.hasStalledTransition || !roster.IsFollower(ordinal)
 		case f.registerAndCheckDeferred(f.resumeRepair(transition.TraitsOf(pending).FinishingOperation)):
-			f.add(TransitionPending, order.Name(ordinal), observation, deferredAction)
+			f.add(TransitionPending, layout.Name(ordinal), observation, deferredAction)
 			f.hasStalledTransition = f.hasStalledTransition || !roster.IsFollower(ordinal)
 		case transition.TraitsOf(pending).IsRollingRestart && f.upgradeAwaitsUser():
-			f.add(TransitionPending, order.Name(ordinal), observation, remedy.Text("deferred until "+f.options.Upgrades.StartedName+" is applied"))
+			f.add(TransitionPending, layout.Name(ordinal), observation, remedy.Text("deferred until "+f.options.Upgrades.StartedName+" is applied"))
 		default:
-			f.add(TransitionPending, order.Name(ordinal), observation, remedy.Text("repair: complete or roll back"))
-			if next == nil && !control.Disabled("finish-transitions") {
+			f.add(TransitionPending, layout.Name(ordinal), observation, remedy.Text("repair: complete or roll back"))
+			if next == nil && !guardswitch.DisabledByTest("finish-transitions") {
 				next = f.resumeRepair(transition.TraitsOf(pending).FinishingOperation)
 			}
 		}

@@ -8,8 +8,8 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
@@ -57,7 +57,7 @@ func (f *finder) determineTarget() {
 // firstValidators returns the first count validators in the network's order. If the network has fewer validators, it
 // returns all of them, and blocks a scale-up.
 func (f *finder) firstValidators(count int) roster.Ordinals {
-	validators, err := f.order.ValidatorsForCount(count)
+	validators, err := f.layout.ValidatorsForCount(count)
 	if err != nil && !slices.Contains(f.scaleUpBlockers, fault.Message(err)) {
 		f.scaleUpBlockers = append(f.scaleUpBlockers, fault.Message(err))
 	}
@@ -121,7 +121,7 @@ func (f *finder) desiredIsNewer(request network.DesiredCount) bool {
 		return false // no count was requested
 	}
 	if lastSetReplicas, ok := workload.LastSetReplicas(f.observed.NodeStates.SharedStatefulSet); ok && f.vnet.Status.Wanted > 0 {
-		return f.order.ValidatorCountForReplicas(lastSetReplicas) != int(desired) // if Rollcall has applied this count, the scaling came later
+		return f.layout.ValidatorCountForReplicas(lastSetReplicas) != int(desired) // if Rollcall has applied this count, the scaling came later
 	}
 	// An annotation has the lock token of the last run that scaled the StatefulSet. If that run already applied the
 	// desired count, another client has changed the replicas since.
@@ -146,7 +146,7 @@ func (f *finder) keepsQuorum() bool {
 	var entering quorum.Power
 	for _, validator := range f.observed.Validators {
 		switch expectsPod := f.observed.NodeStates.ByOrdinal[validator.Ordinal].ExpectsPod; {
-		case validator.SetEntry == nil && validator.StakingRecord.Status == chain.Bonded && !control.Disabled("scaled-away-while-joining"):
+		case validator.SetEntry == nil && validator.StakingRecord.Status == chain.Bonded && !guardswitch.DisabledByTest("scaled-away-while-joining"):
 			entering.Total += validator.StakingRecord.Power
 			if expectsPod {
 				entering.Live += validator.StakingRecord.Power
@@ -205,7 +205,7 @@ func (f *finder) isScaledToZero() bool {
 func (f *finder) repairExcessiveScaleDown() *Repair {
 	states := f.options.NodeStates
 	if states == nil || states.SharedStatefulSet == nil || len(states.ExpectedValidators()) == 0 ||
-		f.vnet.Spec.Drift.Policy == v1alpha1.DriftReport || control.Disabled("restore-without-census") {
+		f.vnet.Spec.Drift.Policy == v1alpha1.DriftReport || guardswitch.DisabledByTest("restore-without-census") {
 		return nil
 	}
 	desired, err := states.Layout.ValidatorsForCount(f.TargetCount)

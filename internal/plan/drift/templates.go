@@ -8,8 +8,8 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
@@ -31,7 +31,7 @@ func (f *finder) reportPendingTemplates() {
 	for _, ordinal := range f.nextToRoll() {
 		// A pod from before an upgrade is reported with that upgrade.
 		if node := f.observed.NodeStates.ByOrdinal[ordinal]; node.IsOutdated && node.IsRolloutPaused && rollout.UpgradeThatOutdatesPod(f.vnet, node) == nil {
-			outdatedPods[f.order.Workload(ordinal).String()]++
+			outdatedPods[f.layout.Workload(ordinal).String()]++
 			outdated = append(outdated, ordinal)
 		}
 	}
@@ -124,7 +124,7 @@ func (f *finder) rolloutDelay(nodes roster.Ordinals) (network.RolloutState, reme
 // lacksFutureImage reports whether a node's pending template is unrelated to the future upgrades in spec.upgrades.
 func (f *finder) lacksFutureImage(ordinal int) bool {
 	state := f.observed.NodeStates.ByOrdinal[ordinal]
-	return state.TemplateImage == workload.NodeContainer(state.Pod).Image || control.Disabled("upgrade-revisions") ||
+	return state.TemplateImage == workload.NodeContainer(state.Pod).Image || guardswitch.DisabledByTest("upgrade-revisions") ||
 		!slices.ContainsFunc(rollout.FutureUpgrades(f.vnet), func(e v1alpha1.UpgradeSpec) bool { return e.Image == state.TemplateImage })
 }
 
@@ -137,7 +137,7 @@ func (f *finder) rollCommand(nodes roster.Ordinals) remedy.Command {
 // templateHasFailed reports whether a validator has failed to sign with the pending template of one of the given nodes.
 // Repeated attempts would get the validator jailed.
 func (f *finder) templateHasFailed(nodes roster.Ordinals) bool {
-	if control.Disabled("failed-revisions") {
+	if guardswitch.DisabledByTest("failed-revisions") {
 		return false
 	}
 	if rollout.NewPlanner(f.vnet, f.observed.NodeStates).HasFailedTemplate(nodes...) {

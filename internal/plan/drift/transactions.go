@@ -20,6 +20,6 @@ func (f *finder) reportTransactions() {
 		if !tx.Expires && f.observed.Height >= tx.Until {
 			action = remedy.New("not repaired: %s", network.PendingTxAdvice(f.vnet, ordinal))
 		}
-		f.add(TransactionPending, f.order.Name(ordinal), observation, action)
+		f.add(TransactionPending, f.layout.Name(ordinal), observation, action)
 	}
 }

@@ -26,7 +26,7 @@ func (f *finder) userActionNeeded(repair *Repair) remedy.Advice {
 	}
 	for _, validator := range changing {
 		if f.vnet.Spec.Keys.Offline && network.PreparedTxOf(f.vnet, validator.Ordinal).Pending() {
-			return remedy.New("a transaction waits for its signature: run %s", remedy.ShowTx(f.order.Name(validator.Ordinal)))
+			return remedy.New("a transaction waits for its signature: run %s", remedy.ShowTx(f.layout.Name(validator.Ordinal)))
 		}
 	}
 	return remedy.None

@@ -27,12 +27,12 @@ func (f *finder) reportChain() {
 
 // reportValidator reports the differences of one validator of this network.
 func (f *finder) reportValidator(validator *census.Validator) {
-	name := f.order.Name(validator.Ordinal)
+	name := f.layout.Name(validator.Ordinal)
 	if validator.HasMovedKey() {
 		return // another network manages it
 	}
 	if !f.desired.Has(validator.Ordinal) {
-		f.reportSurplus(validator, name)
+		f.reportUndesired(validator, name)
 		return
 	}
 	f.reportAdditionalNodes(validator)
@@ -60,7 +60,7 @@ func (f *finder) reportValidator(validator *census.Validator) {
 // reportAdditionalNodes reports the differences of the additional nodes that share a desired validator's remote signer.
 func (f *finder) reportAdditionalNodes(validator *census.Validator) {
 	for _, node := range f.observed.NodesOf(*validator)[1:] {
-		if name := f.order.Name(node.Ordinal); !f.reportDivergence(&node, name) && !f.reportPod(&node, name) && f.observed.IsDownButCovered(node) {
+		if name := f.layout.Name(node.Ordinal); !f.reportDivergence(&node, name) && !f.reportPod(&node, name) && f.observed.IsDownButCovered(node) {
 			f.reportNotSigning(&node, name)
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
-	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -25,7 +25,7 @@ func (f *Planner) BaseForImage(node int, image string) string {
 	// In a shared StatefulSet, a validator whose ordinal is beyond the replica count has no TemplateRevision. The
 	// validators that have pods decide for the whole StatefulSet.
 	if image == "" || state.TemplateRevision == "" || state.TemplateImage == image ||
-		f.BaseRevision(node) == state.TemplateRevision || control.Disabled("upgrade-failed-template") {
+		f.BaseRevision(node) == state.TemplateRevision || guardswitch.DisabledByTest("upgrade-failed-template") {
 		return ""
 	}
 	return f.BaseRevision(node)
@@ -71,7 +71,7 @@ type ImageDeployment struct {
 // UpdatesToDeploy returns the updates that write deployment.Image into the pod templates, and keep the previous
 // revision from running again.
 func (f *Planner) UpdatesToDeploy(deployment ImageDeployment) (updates []workload.Update) {
-	indexBySet := map[*setDecision]int{}
+	indexBySet := map[*statefulSetDecision]int{}
 	for _, ordinal := range deployment.Nodes {
 		needsImage, needsPin, writable := f.requiredChanges(deployment, ordinal)
 		if !writable {

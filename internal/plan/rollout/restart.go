@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
-	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -40,7 +40,7 @@ func (f *Planner) RestartTarget(node int, request RestartRequest) RestartTarget 
 	switch {
 	case state.Pod == nil:
 		return RestartTarget{ToRevision: state.NextPodRevision, FromRevision: state.NextPodRevision, NoRollback: request.NoRollback}
-	case !state.IsOutdated || !request.DeploysTemplate && !control.Disabled("keep-revision"):
+	case !state.IsOutdated || !request.DeploysTemplate && !guardswitch.DisabledByTest("keep-revision"):
 		return RestartTarget{ToRevision: state.PodRevision, FromRevision: state.PodRevision, NoRollback: request.NoRollback}
 	case request.NoRollback || f.IsIrreversible(node):
 		return RestartTarget{ToRevision: state.TemplateRevision, FromRevision: state.PodRevision, NoRollback: true}
@@ -52,7 +52,7 @@ func (f *Planner) RestartTarget(node int, request RestartRequest) RestartTarget 
 // that migrates data.
 func (f *Planner) IsIrreversible(node int) bool {
 	state := f.states.ByOrdinal[node]
-	if !state.IsOutdated || control.Disabled("irreversible-change") {
+	if !state.IsOutdated || guardswitch.DisabledByTest("irreversible-change") {
 		return false
 	}
 	// If the status has no record of that request, infer it: other nodes already run the template, and this node's
@@ -98,7 +98,7 @@ func (f *Planner) MayRollBackTo(node int, revision string) bool {
 func (f *Planner) UpgradeBlockingRollback(node int, revision string) *v1alpha1.UpgradeStatus {
 	upgrade := UpgradeThatOutdates(f.vnet, revision, "")
 	if !f.states.SharesStatefulSet(node) && UpgradeThatOutdatesPod(f.vnet, f.states.ByOrdinal[node]) == upgrade &&
-		!control.Disabled("rollback-below-an-upgrade") {
+		!guardswitch.DisabledByTest("rollback-below-an-upgrade") {
 		return nil
 	}
 	return upgrade

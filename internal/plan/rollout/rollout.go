@@ -21,7 +21,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
-	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -33,12 +33,12 @@ import (
 type Planner struct {
 	vnet      *v1alpha1.ValidatorNetwork
 	states    *workload.NodeStates
-	decisions map[int]*setDecision // a cache, by the ordinal of each node of the StatefulSet
+	decisions map[int]*statefulSetDecision // a cache, by the ordinal of each node of the StatefulSet
 }
 
 // NewPlanner returns a Planner for the given status and workloads.
 func NewPlanner(vnet *v1alpha1.ValidatorNetwork, states *workload.NodeStates) *Planner {
-	return &Planner{vnet: vnet, states: states, decisions: map[int]*setDecision{}}
+	return &Planner{vnet: vnet, states: states, decisions: map[int]*statefulSetDecision{}}
 }
 
 // ProvenRevision returns the revision with which a node last worked; empty if it has neither a pod nor a record.
@@ -83,7 +83,7 @@ func (f *Planner) recordedRevision(node int) string {
 // mayHaveMigrated reports whether a node's pod has a revision that may have migrated its data.
 func (f *Planner) mayHaveMigrated(node int) bool {
 	revision, pending := f.states.ByOrdinal[node].PodRevision, network.TransitionOf(f.vnet, node)
-	return network.IsRevisionIrreversible(f.vnet, revision) || network.MayMigrateData(pending) && pending.ToRevision == revision
+	return network.IsRevisionIrreversible(f.vnet, revision) || network.MightMigrateData(pending) && pending.ToRevision == revision
 }
 
 // RequiredRevision returns the revision that a node must run if its unverified change is abandoned now. That is the
@@ -92,7 +92,7 @@ func (f *Planner) mayHaveMigrated(node int) bool {
 // nodes.
 func (f *Planner) RequiredRevision(node int) string {
 	if f.mayHaveMigrated(node) &&
-		(!f.states.SharesStatefulSet(node) || f.revisionCanStart(node) && !control.Disabled("migration-before-a-halt")) {
+		(!f.states.SharesStatefulSet(node) || f.revisionCanStart(node) && !guardswitch.DisabledByTest("migration-before-a-halt")) {
 		return f.states.ByOrdinal[node].PodRevision
 	}
 	return f.ProvenRevision(node)
@@ -126,8 +126,8 @@ func sameCause(a, b *corev1.ContainerStateTerminated) bool {
 		nodelog.CrashCause(a.Message) == nodelog.CrashCause(b.Message)
 }
 
-// setDecision is the decision for one StatefulSet.
-type setDecision struct {
+// statefulSetDecision is the decision for one StatefulSet.
+type statefulSetDecision struct {
 	nodes      roster.Ordinals
 	base       string   // the revision that suits all of its nodes best
 	superseded []string // the revisions that may be unable to open the migrated data of one of its nodes
@@ -141,14 +141,14 @@ func (f *Planner) BaseRevision(node int) string { return f.decisionFor(node).bas
 func (f *Planner) isSuperseded(node int, revision string) bool {
 	decision := f.decisionFor(node)
 	return f.states.SharesStatefulSet(node) && revision != decision.base &&
-		slices.Contains(decision.superseded, revision) && !control.Disabled("irreversible-change")
+		slices.Contains(decision.superseded, revision) && !guardswitch.DisabledByTest("irreversible-change")
 }
 
-func (f *Planner) decisionFor(node int) *setDecision {
+func (f *Planner) decisionFor(node int) *statefulSetDecision {
 	if decision := f.decisions[node]; decision != nil {
 		return decision
 	}
-	decision := &setDecision{nodes: roster.Ordinals{node}, superseded: slices.Clip(f.vnet.Status.SupersededRevisions)}
+	decision := &statefulSetDecision{nodes: roster.Ordinals{node}, superseded: slices.Clip(f.vnet.Status.SupersededRevisions)}
 	if f.states.SharesStatefulSet(node) {
 		decision.nodes = slices.DeleteFunc(slices.Sorted(maps.Keys(f.states.ByOrdinal)),
 			func(ordinal int) bool { return !f.states.InSameStatefulSet(ordinal, node) })
@@ -169,7 +169,7 @@ type candidate struct {
 }
 
 // chooseSetBase sets the base revision of a StatefulSet by rule 4 of the package comment.
-func (f *Planner) chooseSetBase(decision *setDecision) {
+func (f *Planner) chooseSetBase(decision *statefulSetDecision) {
 	candidates := map[string]candidate{}
 	for _, ordinal := range decision.nodes {
 		state, revision, entry := f.states.ByOrdinal[ordinal], f.RequiredRevision(ordinal), network.RosterEntryOf(f.vnet, ordinal)
@@ -194,7 +194,7 @@ func (f *Planner) chooseSetBase(decision *setDecision) {
 	}
 	var bestRank []int64
 	for _, revision := range slices.Sorted(maps.Keys(candidates)) {
-		option, opensData := candidates[revision], !slices.Contains(decision.superseded, revision) || control.Disabled("migration-of-a-failed-roll")
+		option, opensData := candidates[revision], !slices.Contains(decision.superseded, revision) || guardswitch.DisabledByTest("migration-of-a-failed-roll")
 		// The criteria are compared in this order.
 		rank := []int64{
 			score(option.isUpgraded),

@@ -3,7 +3,7 @@ package rollout
 import (
 	"slices"
 
-	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -39,7 +39,7 @@ func (f *Planner) WouldRevertIfLost(node int) bool {
 // template's binary has migrated. Without OnDelete, Kubernetes uses the template only once all pods are updated and
 // ready.
 func (f *Planner) UpdatesToPin() (updates []workload.Update) {
-	seen := map[*setDecision]bool{}
+	seen := map[*statefulSetDecision]bool{}
 	for _, ordinal := range f.states.ExpectedNodes() {
 		if !f.WouldRevertIfLost(ordinal) || seen[f.decisionFor(ordinal)] {
 			continue
@@ -63,7 +63,7 @@ func (f *Planner) UpdatesToPin() (updates []workload.Update) {
 func (f *Planner) UpdatesToRollBack(node int, revision string) []workload.Update {
 	state := f.states.ByOrdinal[node]
 	if state.NextPodRevision == revision ||
-		state.CurrentRevision == revision && state.OnDeleteReason == "" || control.Disabled("restore-template") {
+		state.CurrentRevision == revision && state.OnDeleteReason == "" || guardswitch.DisabledByTest("restore-template") {
 		return nil
 	}
 	return []workload.Update{{Ordinal: node, BaseRevision: revision, Strategy: workload.PinTemplate}}

@@ -110,11 +110,11 @@ func memberClusterNames(n *v1alpha1.ValidatorNetwork, live LiveState) []string {
 // about to be restored. If the list of validators in status.roster was lost, that Secret is the only evidence that the
 // validator has moved since the backup.
 func (r *RestorableSecrets) checkNoKeyCopyElsewhere(ctx context.Context, n *v1alpha1.ValidatorNetwork, clusters []string) error {
-	order := roster.LayoutOf(n)
+	layout := roster.LayoutOf(n)
 	for _, entry := range n.Status.Roster {
 		ordinal := int(entry.Ordinal)
 		id := keySecretID(n, ordinal)
-		publicKey, err := keys.ParseConsensus(r.secrets[id][order.ConsensusKeyEntry(ordinal)])
+		publicKey, err := keys.ParseConsensus(r.secrets[id][layout.ConsensusKeyEntry(ordinal)])
 		if err != nil || !slices.Contains(r.missing, id) {
 			continue
 		}
@@ -126,7 +126,7 @@ func (r *RestorableSecrets) checkNoKeyCopyElsewhere(ctx context.Context, n *v1al
 			}
 			if cluster != backupCluster && keys.FindPrivateKeyEntry(data, keys.Address(publicKey)) != "" {
 				return fault.New(fault.Refused, "restore keys: the backup has the consensus key of %s in cluster %s, but Secret %s of cluster %s holds it now",
-					order.Name(ordinal), backupCluster, name, cluster).
+					layout.Name(ordinal), backupCluster, name, cluster).
 					WithAdvice("use a backup that was taken after the move; two copies of the key would double-sign")
 			}
 		}

@@ -23,11 +23,11 @@ type Contents struct {
 // contentsOf counts the private keys of the validators in status.roster. It parses each key and does not just count the
 // Secrets, because a Secret can hold the keys of several validators, or no private key.
 func contentsOf(n *v1alpha1.ValidatorNetwork, data secretData) (contents Contents) {
-	order, namesByCause := roster.LayoutOf(n), map[string][]string{}
+	layout, namesByCause := roster.LayoutOf(n), map[string][]string{}
 	for _, entry := range n.Status.Roster {
 		ordinal := int(entry.Ordinal)
-		if cause := missingConsensusKey(n, order, entry, data[keySecretID(n, ordinal)]); cause != "" {
-			namesByCause[cause] = append(namesByCause[cause], order.Name(ordinal))
+		if cause := missingConsensusKeyReason(n, layout, entry, data[keySecretID(n, ordinal)]); cause != "" {
+			namesByCause[cause] = append(namesByCause[cause], layout.Name(ordinal))
 		} else {
 			contents.ConsensusKeys++
 		}
@@ -45,20 +45,20 @@ func contentsOf(n *v1alpha1.ValidatorNetwork, data secretData) (contents Content
 	return contents
 }
 
-// missingConsensusKey returns why a Secret's data lacks the key that a validator signs with; empty if it has that key.
-func missingConsensusKey(n *v1alpha1.ValidatorNetwork, order roster.Layout, entry v1alpha1.RosterEntry, data map[string][]byte) string {
+// missingConsensusKeyReason returns why a Secret's data lacks the key that a validator signs with; empty if it has that key.
+func missingConsensusKeyReason(n *v1alpha1.ValidatorNetwork, layout roster.Layout, entry v1alpha1.RosterEntry, data map[string][]byte) string {
 	ordinal := int(entry.Ordinal)
-	privateKeyFile, hasPrivateKey := data[order.ConsensusKeyEntry(ordinal)]
-	_, hasPublicKey := data[order.ExpandPlaceholders(n.Spec.Keys.PublicEntry, ordinal)]
+	privateKeyFile, hasPrivateKey := data[layout.ConsensusKeyEntry(ordinal)]
+	_, hasPublicKey := data[layout.ExpandPlaceholders(n.Spec.Keys.PublicEntry, ordinal)]
 	key, err := keys.ParseConsensus(privateKeyFile)
 	switch {
 	case isHandedOver(entry): // another ValidatorNetwork runs this validator now
 		return "the key was handed over: back up the network that has it now"
-	case order.PublicKey(ordinal) != nil: // the spec states a public key only if no Secret has the key
+	case layout.PublicKey(ordinal) != nil: // the spec states a public key only if no Secret has the key
 		return "the key is in no Secret: back it up from the node's volume or the remote signer"
 	case entry.RemoteSigner, hasPublicKey && !hasPrivateKey:
 		return "back up the key at the remote signer"
-	case data == nil && order.MayBeUnreachable(ordinal):
+	case data == nil && layout.ToleratesUnreachableCluster(ordinal):
 		return "the validator has left, and its cluster cannot be read"
 	case err != nil:
 		return "the Secret has no valid private key: correct it and repeat the backup"

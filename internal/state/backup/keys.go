@@ -31,14 +31,14 @@ type secretData map[string]map[string][]byte
 
 // readSecrets reads the Secrets of the validators in status.roster, each from its Kubernetes cluster.
 func readSecrets(ctx context.Context, clients *kube.Clients, n *v1alpha1.ValidatorNetwork) (secretData, error) {
-	all, order := secretData{}, roster.LayoutOf(n)
+	all, layout := secretData{}, roster.LayoutOf(n)
 	read := func(ordinal int, name string, optional bool) error {
 		id := secretID(n, ordinal, name)
 		switch data, err := readSecret(ctx, clients, id); {
 		case err == nil:
 			all[id] = data
 		case optional && apierrors.IsNotFound(err):
-		case order.MayBeUnreachable(ordinal) && apierrors.ReasonForError(err) == metav1.StatusReasonUnknown:
+		case layout.ToleratesUnreachableCluster(ordinal) && apierrors.ReasonForError(err) == metav1.StatusReasonUnknown:
 			// The cluster's API server did not answer. That is tolerated for a validator that has left the network.
 		default:
 			return fmt.Errorf("back up the keys: %w", err)
@@ -48,7 +48,7 @@ func readSecrets(ctx context.Context, clients *kube.Clients, n *v1alpha1.Validat
 	const required, mayBeMissing = false, true
 	for _, entry := range n.Status.Roster {
 		ordinal := int(entry.Ordinal)
-		if order.PublicKey(ordinal) == nil { // otherwise the key is in no Secret
+		if layout.PublicKey(ordinal) == nil { // otherwise the key is in no Secret
 			if err := read(ordinal, census.SecretName(n, ordinal), required); err != nil {
 				return nil, err
 			}

@@ -22,9 +22,9 @@ const (
 	configMapKey = "backup.yaml"
 	// backupLabel marks a ConfigMap as a backup. Only such a ConfigMap is overwritten by the next backup.
 	backupLabel = "rollcall.dev/backup"
-	// maxConfigMap is the size in bytes of the largest document that fits in a ConfigMap: 1 MiB, minus 8 KiB for the
+	// maxConfigMapBytes is the size in bytes of the largest document that fits in a ConfigMap: 1 MiB, minus 8 KiB for the
 	// metadata.
-	maxConfigMap = 1<<20 - 8<<10
+	maxConfigMapBytes = 1<<20 - 8<<10
 )
 
 // Location is the location of a backup: "-" for standard output or input, a file path (which may be on a mounted
@@ -74,8 +74,8 @@ func (p Location) Write(ctx context.Context, clients *kube.Clients, content []by
 }
 
 func writeConfigMap(ctx context.Context, clients *kube.Clients, name string, content []byte) error {
-	if len(content) > maxConfigMap {
-		return fault.New(fault.Config, "write backup: the document has %d bytes, but a ConfigMap holds at most %d", len(content), maxConfigMap).
+	if len(content) > maxConfigMapBytes {
+		return fault.New(fault.Config, "write backup: the document has %d bytes, but a ConfigMap holds at most %d", len(content), maxConfigMapBytes).
 			WithAdvice("write the backup to a file or a PersistentVolume")
 	}
 	configMaps := clients.Kube.CoreV1().ConfigMaps(clients.Namespace)

@@ -164,13 +164,13 @@ func mergeRoster(backup, live []v1alpha1.RosterEntry, names []string) []v1alpha1
 
 // ValidatorsToUnstake returns the staked validators that exceed the restored network's desired count. The next
 // reconciliation or scale-down unstakes them. order must be that of the restored network.
-func ValidatorsToUnstake(restored *v1alpha1.ValidatorNetwork, order roster.Layout) (names []string) {
+func ValidatorsToUnstake(restored *v1alpha1.ValidatorNetwork, layout roster.Layout) (names []string) {
 	// The error means that the network lists too few validators. The result then has all of them.
-	desired, _ := order.ValidatorsForCount(int(network.TargetCount(restored, network.CountInputs{})))
+	desired, _ := layout.ValidatorsForCount(int(network.TargetCount(restored, network.CountInputs{})))
 	for _, entry := range restored.Status.Roster {
 		staked := chain.Status(entry.State).IsEligible()
 		if staked && !desired.Has(int(entry.Ordinal)) {
-			names = append(names, order.Name(int(entry.Ordinal)))
+			names = append(names, layout.Name(int(entry.Ordinal)))
 		}
 	}
 	return names

@@ -28,20 +28,20 @@ type LiveState struct {
 // network. If a key has moved to another signer and spec.keys.publicEntry is set, the public key is stored in its
 // place. backedUp is the network in the backup. The result describes the removed keys, by Secret.
 func removeUnsafeKeys(data secretData, backedUp *v1alpha1.ValidatorNetwork, live LiveState) map[string][]string {
-	order, removed := roster.LayoutOf(backedUp), map[string][]string{}
+	layout, removed := roster.LayoutOf(backedUp), map[string][]string{}
 	knownEntries := backedUp.Status.Roster
 	if live.Network != nil {
 		knownEntries = slices.Concat(live.Network.Status.Roster, knownEntries)
 	}
 	for _, validator := range backedUp.Status.Roster {
 		ordinal := int(validator.Ordinal)
-		id, dataKey := keySecretID(backedUp, ordinal), order.ConsensusKeyEntry(ordinal)
+		id, dataKey := keySecretID(backedUp, ordinal), layout.ConsensusKeyEntry(ordinal)
 		publicKey, err := keys.ParseConsensus(data[id][dataKey])
 		if err != nil { // no private key that a node could load
 			continue
 		}
 		address := keys.Address(publicKey)
-		reason := cmp.Or(keyMovedReason(knownEntries, address), clusterChangeReason(order, ordinal, live.Network))
+		reason := cmp.Or(keyMovedReason(knownEntries, address), clusterChangeReason(layout, ordinal, live.Network))
 		switch {
 		case isBeingRotated(knownEntries, address) || slices.Contains(live.ReplacedAddresses, address):
 			reason = "the key was rotated or is being rotated; add the validator's current key"
@@ -49,10 +49,10 @@ func removeUnsafeKeys(data secretData, backedUp *v1alpha1.ValidatorNetwork, live
 			continue
 		case backedUp.Spec.Keys.PublicEntry != "":
 			publicJSON := fmt.Appendf(nil, `{"type":"tendermint/PubKeyEd25519","value":%q}`, base64.StdEncoding.EncodeToString(publicKey))
-			data[id][order.ExpandPlaceholders(backedUp.Spec.Keys.PublicEntry, ordinal)] = publicJSON
+			data[id][layout.ExpandPlaceholders(backedUp.Spec.Keys.PublicEntry, ordinal)] = publicJSON
 		}
 		delete(data[id], dataKey)
-		removed[id] = append(removed[id], fmt.Sprintf("the private consensus key of %s: %s", order.Name(ordinal), reason))
+		removed[id] = append(removed[id], fmt.Sprintf("the private consensus key of %s: %s", layout.Name(ordinal), reason))
 	}
 	return removed
 }

@@ -190,20 +190,20 @@ func (l *Lock) tryAcquire(ctx context.Context) (*Hold, *Info, error) {
 	// If the list of member clusters has changed, the run must also win a majority of each previous list. That can involve
 	// clusters that are leaving the list; see clusterlist.go.
 	var leavingClaims []claim
-	for _, reading := range required.leavingClusters {
+	for _, reading := range required.leavingReadings {
 		leavingClaims = append(leavingClaims, l.evaluateClaim(ctx, reading, runStates))
 	}
 	previousListsFree := required.coversPreviousLists(slices.Concat(claims, leavingClaims))
-	allLeavingResponded := len(successfulReadings(required.leavingClusters)) == len(required.leavingClusters)
+	allLeavingResponded := len(successfulReadings(required.leavingReadings)) == len(required.leavingReadings)
 	switch {
 	case takeable < required.minClusters, !previousListsFree && allLeavingResponded:
-		info := l.summarize(slices.Concat(readings, required.leavingClusters))
+		info := l.summarize(slices.Concat(readings, required.leavingReadings))
 		return nil, &info, nil
 	case !previousListsFree:
-		return nil, nil, l.unreachableClustersError("clusters leaving the member list", required.leavingClusters,
+		return nil, nil, l.unreachableClustersError("clusters leaving the member list", required.leavingReadings,
 			"a majority of the previous list must respond once")
 	}
-	token, err := l.nextToken(ctx, slices.Concat(readings, required.leavingClusters))
+	token, err := l.nextToken(ctx, slices.Concat(readings, required.leavingReadings))
 	if err != nil {
 		return nil, nil, err
 	}

@@ -22,8 +22,8 @@ type requirements struct {
 	isNewList bool
 	// previousLists are the previous member lists. The acquisition must win a majority of each.
 	previousLists [][]string
-	// leavingClusters has the lock as it was read in each cluster that is in a previous list, but not in the new list.
-	leavingClusters []lockReading
+	// leavingReadings has the lock as it was read in each cluster that is in a previous list, but not in the new list.
+	leavingReadings []lockReading
 }
 
 // requirementsFor compares this run's list of member clusters with the lists that the lock objects record.
@@ -70,14 +70,14 @@ func (l *Lock) requirementsFor(ctx context.Context, readings []lockReading) (req
 		required.previousLists = nil
 		return required, nil
 	}
-	err := l.requireNewList(ctx, readings, &required)
+	err := l.addNewListRequirements(ctx, readings, &required)
 	return required, err
 }
 
-// requireNewList adds the requirements for the first acquisition with a new member list. It needs every
+// addNewListRequirements adds the requirements for the first acquisition with a new member list. It needs every
 // cluster of the list, so that no previous list is overlooked. It also needs a majority of each previous list,
 // so that a run with such a list can never hold the lock again.
-func (l *Lock) requireNewList(ctx context.Context, readings []lockReading, required *requirements) error {
+func (l *Lock) addNewListRequirements(ctx context.Context, readings []lockReading, required *requirements) error {
 	required.isNewList, required.minClusters = true, len(l.members)
 	for _, reading := range readings {
 		if reading.err != nil {
@@ -99,7 +99,7 @@ func (l *Lock) requireNewList(ctx context.Context, readings []lockReading, requi
 		leaving = append(leaving, l.formerMembers[i])
 	}
 	if len(leaving) > 0 {
-		required.leavingClusters = l.readAll(ctx, leaving)
+		required.leavingReadings = l.readAll(ctx, leaving)
 	}
 	return nil
 }

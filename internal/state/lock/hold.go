@@ -314,7 +314,7 @@ func (h *Hold) renewedObject(current *v1alpha1.DeploymentLock, takeIfFree bool) 
 		updated := new(v1alpha1.DeploymentLock)
 		l.setNewHold(updated, h.token)
 		return updated, nil
-	case takeIfFree && h.canJoin(current):
+	case takeIfFree && h.canExtendTo(current):
 		updated := current.DeepCopy()
 		l.setNewHold(updated, h.token)
 		return updated, nil
@@ -322,9 +322,9 @@ func (h *Hold) renewedObject(current *v1alpha1.DeploymentLock, takeIfFree bool) 
 	return nil, errNotOurs
 }
 
-// canJoin reports whether this hold can be extended to a cluster that does not record it. The cluster's lock must be
+// canExtendTo reports whether this hold can be extended to a cluster that does not record it. The cluster's lock must be
 // free, its token must be lower than the hold's, and its list of member clusters must not be newer than this run's.
-func (h *Hold) canJoin(current *v1alpha1.DeploymentLock) bool {
+func (h *Hold) canExtendTo(current *v1alpha1.DeploymentLock) bool {
 	generation := max(current.Spec.Generation, current.Spec.FoundingGeneration)
 	return current.Spec.Holder == nil && current.Spec.Token < h.token && generation <= h.lock.generation
 }

@@ -21,8 +21,8 @@ import (
 // states would keep resetting the count.
 
 const (
-	// maxAttempts is the CRD's limit on the length of status.attempts. It does not limit how often a repair runs.
-	maxAttempts = 8
+	// maxAttemptEntries is the CRD's limit on the length of status.attempts. It does not limit how often a repair runs.
+	maxAttemptEntries = 8
 	// longRunDuration is the minimum duration of a run that counts as slow. A slow run has held the network's lock, and
 	// so has kept users from running other operations.
 	longRunDuration = 30 * time.Second
@@ -104,7 +104,7 @@ func putAttempt(n *v1alpha1.ValidatorNetwork, replacedIndex int, attempt v1alpha
 		attempts = slices.Delete(attempts, replacedIndex, replacedIndex+1)
 	}
 	attempts = slices.Insert(attempts, 0, attempt)
-	n.Status.Attempts = attempts[:min(len(attempts), maxAttempts)]
+	n.Status.Attempts = attempts[:min(len(attempts), maxAttemptEntries)]
 }
 
 // countRun adds a finished run to the newest entry of its operation. A success after failures starts a new count.
@@ -149,8 +149,8 @@ func RecordFailureBeforeLock(n *v1alpha1.ValidatorNetwork, operation string, cod
 		return false
 	}
 	countRun(n, v1alpha1.Attempt{Operation: operation, Reason: code.String(), Message: clipMessage(message.String())}, now)
-	// A pod restart that waits for a user takes precedence: stallForTransitions then sets Stalled with its own message.
-	if code == fault.Refused && !stallForTransitions(n) {
+	// A pod restart that waits for a user takes precedence: setStalledIfTransitionStalled then sets Stalled with its own message.
+	if code == fault.Refused && !setStalledIfTransitionStalled(n) {
 		setConditionWithAdvice(n, v1alpha1.ConditionStalled, true, v1alpha1.ReasonRepairStalled, message)
 	}
 	return true

@@ -72,7 +72,7 @@ func (s *Store) readFromCache(ctx context.Context) *mergedNetwork {
 		return nil
 	}
 	result := &mergedNetwork{localReplica: local, clusterListSource: cached.clusterListSource, replicas: slices.Clone(cached.replicas)}
-	if result.merge(s.upgrades) != nil {
+	if result.merge(s.schemaUpgrades) != nil {
 		return nil
 	}
 	return result

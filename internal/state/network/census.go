@@ -51,7 +51,7 @@ func RecordCensus(n *v1alpha1.ValidatorNetwork, observed *census.Census) {
 		// A retired validator (removed by name) does not count even if it has a pod. Neither does a skipped validator, which
 		// is not meant to be staked and only fills a gap in the ordinals.
 		isExcluded := observed.NodeStates.Layout.IsRetired(validator.Ordinal) || skipped.Has(validator.Ordinal)
-		if observed.MayHavePod(observed.WorkingNodeOf(validator)) && !isExcluded {
+		if observed.MightHavePod(observed.WorkingNodeOf(validator)) && !isExcluded {
 			status.Validators++
 		}
 	}
@@ -167,7 +167,7 @@ func RecordUnreachable(n *v1alpha1.ValidatorNetwork, cause string) bool {
 	// A run clears the Stalled condition, and does not set it again if it is killed. Normally the next reconciliation
 	// restores the condition, but that check needs the chain. Therefore restore it here if a transition waits for a
 	// user.
-	becameStalled := !meta.IsStatusConditionTrue(n.Status.Conditions, v1alpha1.ConditionStalled) && stallForTransitions(n)
+	becameStalled := !meta.IsStatusConditionTrue(n.Status.Conditions, v1alpha1.ConditionStalled) && setStalledIfTransitionStalled(n)
 	ready := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionReady)
 	if ready != nil && ready.Reason == ReasonUnreachable && ready.ObservedGeneration == n.Generation {
 		return becameStalled
@@ -185,9 +185,9 @@ func RecordUnreachable(n *v1alpha1.ValidatorNetwork, cause string) bool {
 func DescribeTransitions(n *v1alpha1.ValidatorNetwork) string {
 	const maxListed = 5
 	var descriptions []string
-	order := roster.LayoutOf(n)
+	layout := roster.LayoutOf(n)
 	for _, ordinal := range NodesInBlockingTransition(n) {
-		descriptions = append(descriptions, strings.ToLower(string(TransitionOf(n, ordinal).Kind))+" of "+order.Name(ordinal))
+		descriptions = append(descriptions, strings.ToLower(string(TransitionOf(n, ordinal).Kind))+" of "+layout.Name(ordinal))
 	}
 	if len(descriptions) > maxListed {
 		descriptions = append(descriptions[:maxListed], fmt.Sprintf("and %d more", len(descriptions)-maxListed))

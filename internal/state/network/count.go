@@ -43,12 +43,12 @@ func CheckCount(n *v1alpha1.ValidatorNetwork, count int) error {
 // already has keys, so raising the limit is enough for it. If the count needs a validator that is not listed there, the
 // advice also suggests the command add-candidate.
 func adviceForCountAboveLimit(n *v1alpha1.ValidatorNetwork, count int) remedy.Advice {
-	order := roster.LayoutOf(n)
+	layout := roster.LayoutOf(n)
 	for size := int(n.Spec.Safety.MaxValidators); size < count; size++ {
-		if next := order.NextValidatorToJoin(size); RosterEntryOf(n, next) == nil {
+		if next := layout.NextValidatorToJoin(size); RosterEntryOf(n, next) == nil {
 			raiseLimit := remedy.New("%s, or raise spec.safety.maxValidators of ValidatorNetwork %s/%s",
 				remedy.ChooseCount.WithText("request fewer"), n.Namespace, n.Name)
-			return order.AppendAddCandidateAdvice(raiseLimit, next)
+			return layout.AppendAddCandidateAdvice(raiseLimit, next)
 		}
 	}
 	patch := remedy.Kubectl(`patch vnet %s --type merge -p '{"spec":{"safety":{"maxValidators":%d}}}'`, n.Name, count).InNamespace(n.Namespace)

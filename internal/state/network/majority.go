@@ -36,7 +36,7 @@ func (s *Store) readMembers(ctx context.Context, local replica, members map[stri
 		if err := s.fetchReplicas(ctx, local, names, members, replicas); err != nil {
 			return nil, err
 		}
-		result.clusterListSource = withNewestClusterList(local, replicas)
+		result.clusterListSource = replicaWithNewestClusterList(local, replicas)
 		if result.clusterListSource.listGeneration() <= generation {
 			break
 		}
@@ -56,7 +56,7 @@ func (s *Store) readMembers(ctx context.Context, local replica, members map[stri
 	if !found {
 		return nil, explainAPIError(local.err, "get", s.clients.Namespace, s.name)
 	}
-	if err := result.merge(s.upgrades); err != nil {
+	if err := result.merge(s.schemaUpgrades); err != nil {
 		return nil, err
 	}
 	s.cacheCopies(result)
@@ -164,9 +164,9 @@ func (s *Store) checkMajority(replicas []replica) error {
 	return err
 }
 
-// withNewestClusterList returns the replica, among newest and replicas, whose list of member clusters has the highest
+// replicaWithNewestClusterList returns the replica, among newest and replicas, whose list of member clusters has the highest
 // generation.
-func withNewestClusterList(newest replica, replicas map[string]replica) replica {
+func replicaWithNewestClusterList(newest replica, replicas map[string]replica) replica {
 	for _, name := range slices.Sorted(maps.Keys(replicas)) {
 		if r := replicas[name]; r.listGeneration() > newest.listGeneration() {
 			newest = r

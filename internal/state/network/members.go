@@ -21,8 +21,8 @@ type Membership struct {
 }
 
 // MembershipOf returns the membership in which the given validators are the members.
-func MembershipOf(order roster.Layout, members roster.Ordinals) Membership {
-	return Membership{Members: order.Names(members), Retired: order.ListedRetiredNames()}
+func MembershipOf(layout roster.Layout, members roster.Ordinals) Membership {
+	return Membership{Members: layout.Names(members), Retired: layout.ListedRetiredNames()}
 }
 
 // inferMembers fills an empty status.members if the result is unambiguous. That is the case if an earlier release has
@@ -45,7 +45,7 @@ func inferMembers(n *v1alpha1.ValidatorNetwork) (changed bool) {
 // leadingStakedNames returns the names of the staked validators in status.roster. It returns nil if there is a gap: a
 // validator with a lower ordinal that has no stake and is not retired.
 func leadingStakedNames(n *v1alpha1.ValidatorNetwork) (names []string) {
-	order := roster.LayoutOf(n)
+	layout := roster.LayoutOf(n)
 	var staked, unstaked roster.Ordinals
 	for _, entry := range n.Status.Roster {
 		switch chain.Status(entry.State) {
@@ -55,12 +55,12 @@ func leadingStakedNames(n *v1alpha1.ValidatorNetwork) (names []string) {
 			unstaked = append(unstaked, int(entry.Ordinal))
 		}
 	}
-	staked = slices.DeleteFunc(staked, order.IsRetired)
-	unstaked = slices.DeleteFunc(unstaked.Union(order.ListedValidators().Without(staked)), order.IsRetired)
+	staked = slices.DeleteFunc(staked, layout.IsRetired)
+	unstaked = slices.DeleteFunc(unstaked.Union(layout.ListedValidators().Without(staked)), layout.IsRetired)
 	if len(staked) == 0 || len(unstaked.LowerThan(staked[len(staked)-1])) > 0 {
 		return nil
 	}
-	return order.Names(staked)
+	return layout.Names(staked)
 }
 
 // MembershipEdit is a user's edit of the desired count and the retired validators.

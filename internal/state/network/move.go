@@ -20,8 +20,8 @@ func ClusterMoveOf(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.Transiti
 // SpecifyCluster edits spec.workload.nodes so that it assigns a validator to a Kubernetes cluster. It reports whether
 // the spec has changed.
 func SpecifyCluster(n *v1alpha1.ValidatorNetwork, name, cluster string) (changed bool) {
-	order, workloadSpec := roster.LayoutOf(n), &n.Spec.Workload
-	if ordinal, _ := order.Ordinal(name); !slices.Contains(workloadSpec.Names, name) || order.SpecifiedCluster(ordinal) == cluster {
+	layout, workloadSpec := roster.LayoutOf(n), &n.Spec.Workload
+	if ordinal, _ := layout.Ordinal(name); !slices.Contains(workloadSpec.Names, name) || layout.SpecifiedCluster(ordinal) == cluster {
 		return false
 	}
 	if i := slices.IndexFunc(workloadSpec.Nodes, func(node v1alpha1.NodeSpec) bool { return node.Name == name }); i >= 0 {

@@ -53,7 +53,7 @@ type Store struct {
 	clients        *kube.Clients
 	name           string
 	now            func() time.Time
-	upgrades       []SchemaUpgrade
+	schemaUpgrades []SchemaUpgrade
 	frozenOrdinals atomic.Pointer[ordinalSnapshot] // see FreezeOrdinals
 	decoded        sync.Map                        // the last response of each cluster; see decode
 
@@ -82,12 +82,12 @@ func (s *Store) SlowClusters() *laggard.Set {
 // Open returns the store of the named network, without checking that it exists.
 func Open(clients *kube.Clients, name string) *Store {
 	return &Store{
-		clients:  clients,
-		name:     name,
-		now:      time.Now,
-		upgrades: SchemaUpgrades,
-		log:      slog.New(slog.DiscardHandler),
-		cache:    new(atomic.Pointer[cachedCopies]),
+		clients:        clients,
+		name:           name,
+		now:            time.Now,
+		schemaUpgrades: SchemaUpgrades,
+		log:            slog.New(slog.DiscardHandler),
+		cache:          new(atomic.Pointer[cachedCopies]),
 	}
 }
 
@@ -134,7 +134,7 @@ func (s *Store) OtherNetworks(ctx context.Context) (others []*v1alpha1.Validator
 			continue
 		}
 		var other replica
-		other.setObject(&list.Items[i], s.upgrades)
+		other.setObject(&list.Items[i], s.schemaUpgrades)
 		if other.err != nil {
 			return nil, other.err
 		}
@@ -152,9 +152,9 @@ var ErrNoNetwork = errors.New("there is no ValidatorNetwork")
 // ErrNotFound is wrapped by errors about a named ValidatorNetwork that does not exist.
 var ErrNotFound = errors.New("does not exist")
 
-// fencedCode identifies a write that was rejected for its outdated fencing token. In every release, the messages of the
+// fencedMessagePrefix identifies a write that was rejected for its outdated fencing token. In every release, the messages of the
 // CRD's validation rules for the token begin with it.
-const fencedCode = "fenced:"
+const fencedMessagePrefix = "fenced:"
 
 // isNamedObjectNotFound distinguishes a missing object from a missing CRD.
 func isNamedObjectNotFound(err error, name string) bool {
@@ -176,7 +176,7 @@ func explainAPIError(err error, verb, namespace, name string) error {
 		return fault.New(fault.Config, "%s network: the CRD %s is not installed", verb, resource).Wrap(err).
 			WithAdvice("install the CRDs: %s", remedy.Kubectl("apply --server-side -k manifests/crds"))
 	}
-	if apierrors.IsInvalid(err) && strings.Contains(err.Error(), fencedCode) {
+	if apierrors.IsInvalid(err) && strings.Contains(err.Error(), fencedMessagePrefix) {
 		return fault.New(fault.LockLost, "%s network %s/%s: refused by the API server", verb, namespace, name).Wrap(err)
 	}
 	return kube.WrapAPIError(err, verb, resource, namespace, name)

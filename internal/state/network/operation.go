@@ -213,14 +213,14 @@ func CompleteOperation(n *v1alpha1.ValidatorNetwork, runUID, step, message strin
 		endOperation(op, v1alpha1.OperationSucceeded, step, message, now)
 	}
 	setCondition(n, v1alpha1.ConditionReconciling, false, v1alpha1.ReasonSucceeded, message)
-	if !stallForTransitions(n) {
+	if !setStalledIfTransitionStalled(n) {
 		setCondition(n, v1alpha1.ConditionStalled, false, v1alpha1.ReasonSucceeded, message)
 	}
 }
 
-// stallForTransitions sets the Stalled condition if a transition (the record of a pod restart in progress) needs a
+// setStalledIfTransitionStalled sets the Stalled condition if a transition (the record of a pod restart in progress) needs a
 // user's action. It reports whether there is such a transition.
-func stallForTransitions(n *v1alpha1.ValidatorNetwork) bool {
+func setStalledIfTransitionStalled(n *v1alpha1.ValidatorNetwork) bool {
 	message := describeStalledTransitions(n)
 	if message != "" {
 		setCondition(n, v1alpha1.ConditionStalled, true, v1alpha1.ReasonTransitionStalled, message)
@@ -245,7 +245,7 @@ func SetDrifted(n *v1alpha1.ValidatorNetwork, drifted bool, reason string, repor
 	message := clipMessage(report.String())
 	current := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionDrifted)
 	if drifted {
-		becameStalled := !meta.IsStatusConditionTrue(n.Status.Conditions, v1alpha1.ConditionStalled) && stallForTransitions(n)
+		becameStalled := !meta.IsStatusConditionTrue(n.Status.Conditions, v1alpha1.ConditionStalled) && setStalledIfTransitionStalled(n)
 		isDrifted := current != nil && current.Status == metav1.ConditionTrue
 		if isDrifted && current.Reason == reason && current.Message == message {
 			return becameStalled
@@ -312,8 +312,8 @@ func EnsureRosterEntry(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.Rost
 	ordinal = validatorOf(n, ordinal)
 	i := sort.Search(len(n.Status.Roster), func(i int) bool { return int(n.Status.Roster[i].Ordinal) > ordinal })
 	entry := v1alpha1.RosterEntry{Ordinal: int32(ordinal), State: bondUnknown}
-	if order := roster.LayoutOf(n); order.HasNamedValidators() {
-		entry.Name = order.Name(ordinal)
+	if layout := roster.LayoutOf(n); layout.HasNamedValidators() {
+		entry.Name = layout.Name(ordinal)
 	}
 	n.Status.Roster = slices.Insert(n.Status.Roster, i, entry)
 	return &n.Status.Roster[i]

@@ -60,7 +60,7 @@ func CheckTxSubmittable(n *v1alpha1.ValidatorNetwork, ordinal int) error {
 		return fault.New(fault.Refused, "the %s transaction of %s was already used", prepared.Kind, name).
 			Because("it is in a block with hash %s", prepared.Hash).
 			WithAdvice("if its run did not finish, run: %s", remedy.Run(prepared.Operation, SubmitParameters(prepared)))
-	case prepared.Obsolete || !fitsMembers(n, name, prepared.Kind):
+	case prepared.Obsolete || !agreesWithMembers(n, name, prepared.Kind):
 		return staleErr.Because("the validator's state or the members have changed since it was prepared")
 	case operation.Get(prepared.Operation).TargetsCount() && count != prepared.Validators:
 		return staleErr.Because("it was prepared for %d validators, but the desired count is now %d", prepared.Validators, count)
@@ -68,9 +68,9 @@ func CheckTxSubmittable(n *v1alpha1.ValidatorNetwork, ordinal int) error {
 	return nil
 }
 
-// fitsMembers reports whether a transaction agrees with status.members, the validators that should be staked. Only a
+// agreesWithMembers reports whether a transaction agrees with status.members, the validators that should be staked. Only a
 // listed validator may stake, and only an unlisted validator may unstake.
-func fitsMembers(n *v1alpha1.ValidatorNetwork, name string, kind v1alpha1.TxKind) bool {
+func agreesWithMembers(n *v1alpha1.ValidatorNetwork, name string, kind v1alpha1.TxKind) bool {
 	isMember := slices.Contains(n.Status.Members, name)
 	switch kind {
 	case v1alpha1.TxStake:
@@ -95,5 +95,5 @@ func expirePrepared(n *v1alpha1.ValidatorNetwork, validator census.Validator) {
 		v1alpha1.TxUnjail:  validator.StakingRecord.Status == chain.Jailed,
 		v1alpha1.TxRotate:  validator.IsStaked() && validator.StakingRecord.Address != prepared.Key,
 	}
-	prepared.Obsolete = !needed[prepared.Kind] || !fitsMembers(n, roster.LayoutOf(n).Name(validator.Ordinal), prepared.Kind)
+	prepared.Obsolete = !needed[prepared.Kind] || !agreesWithMembers(n, roster.LayoutOf(n).Name(validator.Ordinal), prepared.Kind)
 }

@@ -100,13 +100,13 @@ func RestoreStalledCondition(n *v1alpha1.ValidatorNetwork) {
 	if i < 0 || !notReady || describeStalledTransitions(n) != "" {
 		return
 	}
-	op, order := n.Status.History[i], roster.LayoutOf(n)
+	op, layout := n.Status.History[i], roster.LayoutOf(n)
 	failure := failureOf(op)
 	if failure == nil || op.FinishedAt == nil || ready.LastTransitionTime.After(op.FinishedAt.Add(maxReadyLag)) {
 		return
 	}
 	for _, entry := range n.Status.Roster {
-		if name := order.Name(int(entry.Ordinal)); entry.Power > 0 && !entry.Signing && slices.Contains(failure.Validators, name) {
+		if name := layout.Name(int(entry.Ordinal)); entry.Power > 0 && !entry.Signing && slices.Contains(failure.Validators, name) {
 			setConditionWithAdvice(n, v1alpha1.ConditionStalled, true, failure.Reason,
 				remedy.New("%s still does not sign (check it with: %s); %s", name, remedy.Doctor(), op.Message))
 			return

@@ -20,22 +20,22 @@ import (
 // no other validator. For validators that are already members it returns the current values, so the command is
 // idempotent. order maps names to ordinals (indexes), and must come from the network's workloads, and not only from its
 // spec.
-func ReinstateEdit(n *v1alpha1.ValidatorNetwork, order roster.Layout, names []string) (MembershipEdit, error) {
-	if _, err := order.WithRetired(names); err != nil { // rejects unknown names
+func ReinstateEdit(n *v1alpha1.ValidatorNetwork, layout roster.Layout, names []string) (MembershipEdit, error) {
+	if _, err := layout.WithRetired(names); err != nil { // rejects unknown names
 		return MembershipEdit{}, err
 	}
-	if !order.HasMembers() {
+	if !layout.HasMembers() {
 		return MembershipEdit{}, fault.New(fault.Refused, "cannot reinstate %s: ValidatorNetwork %s has no accepted members yet",
 			strings.Join(names, ", "), n.Name).
 			WithAdvice("accept the current validators first with: %s", remedy.ScaleN())
 	}
-	desired, err := order.ValidatorsForCount(int(TargetCount(n, CountInputs{})))
+	desired, err := layout.ValidatorsForCount(int(TargetCount(n, CountInputs{})))
 	if err != nil {
 		return MembershipEdit{}, err
 	}
 	for _, name := range names {
-		ordinal, _ := order.Ordinal(name)
-		if err := checkReinstatable(n, order, ordinal); err != nil {
+		ordinal, _ := layout.Ordinal(name)
+		if err := checkReinstatable(n, layout, ordinal); err != nil {
 			return MembershipEdit{}, err
 		}
 		desired = desired.Union(roster.Ordinals{ordinal})
@@ -47,26 +47,26 @@ func ReinstateEdit(n *v1alpha1.ValidatorNetwork, order roster.Layout, names []st
 	}
 	// The spec holds only a count, which selects the first validators that are not retired. Check that the new count
 	// selects exactly the desired validators.
-	order = order.WithRetirementCleared(names)
-	selected, err := order.ValidatorsForCount(len(desired))
+	layout = layout.WithRetirementCleared(names)
+	selected, err := layout.ValidatorsForCount(len(desired))
 	if err != nil {
 		return MembershipEdit{}, err
 	}
-	if unintended := order.Names(selected.Without(desired)); len(unintended) > 0 {
+	if unintended := layout.Names(selected.Without(desired)); len(unintended) > 0 {
 		return MembershipEdit{}, fault.New(fault.Refused, "cannot reinstate %s: a higher count would add %s first",
 			strings.Join(names, ", "), strings.Join(unintended, ", ")).
 			WithAdvice("add %s to spec.retired, or reinstate all with: %s",
 				strings.Join(unintended, ", "), remedy.Reinstate(slices.Concat(unintended, names)...))
 	}
-	return MembershipEdit{Wanted: int32(len(desired)), Retired: order.ListedRetiredNames()}, nil
+	return MembershipEdit{Wanted: int32(len(desired)), Retired: layout.ListedRetiredNames()}, nil
 }
 
 // checkReinstatable returns an error if a scale-up could not stake the validator, according to the spec and
 // status.roster.
-func checkReinstatable(n *v1alpha1.ValidatorNetwork, order roster.Layout, ordinal int) error {
-	name := order.Name(ordinal)
+func checkReinstatable(n *v1alpha1.ValidatorNetwork, layout roster.Layout, ordinal int) error {
+	name := layout.Name(ordinal)
 	switch entry := RosterEntryOf(n, ordinal); {
-	case order.IsUnlisted(ordinal):
+	case layout.IsUnlisted(ordinal):
 		return fault.New(fault.Config, "cannot reinstate %s: it is not in spec.workload.names", name).
 			WithAdvice("add the name to spec.workload.names, then %s", remedy.RunCommandAgain)
 	case entry != nil && chain.Status(entry.State) == chain.Moved:

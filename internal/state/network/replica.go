@@ -73,7 +73,7 @@ func (s *Store) decode(into *replica, object *unstructured.Unstructured) {
 	unchanged := previous != nil && previous.network.UID == object.GetUID() && previous.network.ResourceVersion == object.GetResourceVersion()
 	if !unchanged || object.GetResourceVersion() == "" {
 		previous = &replica{cluster: into.cluster}
-		previous.setObject(object, s.upgrades)
+		previous.setObject(object, s.schemaUpgrades)
 		if previous.err == nil {
 			s.decoded.Store(into.cluster, previous)
 		}
@@ -168,7 +168,7 @@ func (s *Store) writeReplica(ctx context.Context, target *replica, desired, spec
 		if err != nil {
 			return explainAPIError(err, "create", s.clients.Namespace, s.name)
 		}
-		target.setObject(object, s.upgrades)
+		target.setObject(object, s.schemaUpgrades)
 		if target.err != nil {
 			return target.err
 		}

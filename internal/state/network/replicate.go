@@ -177,7 +177,7 @@ func (s *Store) evaluateWriteResults(ctx context.Context, current *mergedNetwork
 	}
 	majority := kube.Majority(len(current.replicas))
 	if len(written.replicas) >= majority {
-		if err := written.merge(s.upgrades); err != nil {
+		if err := written.merge(s.schemaUpgrades); err != nil {
 			return nil, err
 		}
 		s.cacheCopies(written)

@@ -52,7 +52,7 @@ func ExpectRetry(n *v1alpha1.ValidatorNetwork) {
 	message := fmt.Sprintf("%s %s retries %s", op.Run.Kind, op.Run.Name, op.Type)
 	setConditionWithAdvice(n, v1alpha1.ConditionReconciling, true, ReasonRetrying,
 		remedy.New("%s after a transient failure: %s", message, AdviceFromMessage(n, op.Message)))
-	if !stallForTransitions(n) {
+	if !setStalledIfTransitionStalled(n) {
 		setCondition(n, v1alpha1.ConditionStalled, false, ReasonRetrying, message)
 	}
 }

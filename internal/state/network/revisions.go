@@ -20,10 +20,10 @@ import (
 // maxRevisions is the CRD's limit for each list of revisions.
 const maxRevisions = 32
 
-// MayMigrateData reports whether a transition deploys a revision that might migrate the database, so that the previous
+// MightMigrateData reports whether a transition deploys a revision that might migrate the database, so that the previous
 // revision could not open it. A user declares that risk by requesting a restart without rollback. The result is false
 // for a nil t.
-func MayMigrateData(t *v1alpha1.Transition) bool {
+func MightMigrateData(t *v1alpha1.Transition) bool {
 	return transition.TestsNewRevision(t) && t.NoRollback
 }
 
@@ -59,7 +59,7 @@ func savePreviousRevision(n *v1alpha1.ValidatorNetwork, ordinal int, next *v1alp
 	}
 	// An upgrade or a recovery of a halted chain takes over, so the current transition is never completed. Record now
 	// that its old revision must not run again.
-	if MayMigrateData(current) && transition.TraitsOf(next).RestartsAtHalt {
+	if MightMigrateData(current) && transition.TraitsOf(next).RestartsAtHalt {
 		n.Status.SupersededRevisions = withNewest(n.Status.SupersededRevisions, current.FromRevision)
 	}
 }

@@ -14,7 +14,7 @@ import (
 // NeedsScaleDown reports whether reaching the desired validator count requires a scale-down. order maps the validators'
 // names to their indexes (ordinals). sharedSet is the StatefulSet of all validators, or nil if each validator has its
 // own workload.
-func NeedsScaleDown(n *v1alpha1.ValidatorNetwork, order roster.Layout, sharedSet *appsv1.StatefulSet, desired int) bool {
+func NeedsScaleDown(n *v1alpha1.ValidatorNetwork, layout roster.Layout, sharedSet *appsv1.StatefulSet, desired int) bool {
 	tooManyBonded := desired < int(n.Status.Bonded)
 	if sharedSet == nil {
 		// Count the validators that have a stake, or whose key has moved to another network, unless they are retired
@@ -22,7 +22,7 @@ func NeedsScaleDown(n *v1alpha1.ValidatorNetwork, order roster.Layout, sharedSet
 		// removed.
 		counted := slices.DeleteFunc(slices.Clone(n.Status.Roster), func(entry v1alpha1.RosterEntry) bool {
 			status := chain.Status(entry.State)
-			return !status.IsStaked() && status != chain.Moved || order.IsRetired(int(entry.Ordinal))
+			return !status.IsStaked() && status != chain.Moved || layout.IsRetired(int(entry.Ordinal))
 		})
 		// If validators are missing, a scale-up comes first: new validators join before the retired validators leave.
 		if len(counted) > 0 && desired > len(counted) {
@@ -32,6 +32,6 @@ func NeedsScaleDown(n *v1alpha1.ValidatorNetwork, order roster.Layout, sharedSet
 	}
 	// An interrupted removal or a manual scale-down of the StatefulSet can leave the right number of pods, but too many
 	// staked validators. Only a scale-down unstakes them.
-	running := order.ValidatorCountForReplicas(workload.Replicas(sharedSet))
+	running := layout.ValidatorCountForReplicas(workload.Replicas(sharedSet))
 	return desired < running || desired == running && tooManyBonded
 }

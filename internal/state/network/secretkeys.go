@@ -12,10 +12,10 @@ import (
 // This file reports a key mismatch: the consensus key in a validator's Secret differs from the key that the validator
 // signs with. A new pod would load that key, and would not sign.
 
-// RecordSecretKeys records the key mismatches in status.roster. observed maps a validator's index (ordinal) to the new
+// RecordKeyMismatches records the key mismatches in status.roster. observed maps a validator's index (ordinal) to the new
 // value of RosterEntry.KeyMismatch, which is empty if the Secret has the right key. It reports whether the status has
 // changed.
-func RecordSecretKeys(n *v1alpha1.ValidatorNetwork, observed map[int]string) (changed bool) {
+func RecordKeyMismatches(n *v1alpha1.ValidatorNetwork, observed map[int]string) (changed bool) {
 	for ordinal, mismatch := range observed {
 		if entry := RosterEntryOf(n, ordinal); entry != nil && entry.KeyMismatch != mismatch {
 			entry.KeyMismatch = mismatch

@@ -61,9 +61,9 @@ func NodesInTransition(n *v1alpha1.ValidatorNetwork) (ordinals roster.Ordinals) 
 // redundantNodeOrdinal returns the ordinal of a validator's redundant node. inSpec is false if the spec no longer has
 // that node for this validator.
 func redundantNodeOrdinal(n *v1alpha1.ValidatorNetwork, entry v1alpha1.RosterEntry, name string) (ordinal int, inSpec bool) {
-	order := roster.LayoutOf(n)
-	ordinal, _ = order.Ordinal(name)
-	return ordinal, roster.IsAuxiliary(ordinal) && order.ValidatorOf(ordinal) == int(entry.Ordinal)
+	layout := roster.LayoutOf(n)
+	ordinal, _ = layout.Ordinal(name)
+	return ordinal, roster.IsAuxiliary(ordinal) && layout.ValidatorOf(ordinal) == int(entry.Ordinal)
 }
 
 // SetTransition records a node's transition, or removes it when t is nil.
@@ -105,10 +105,10 @@ func CompleteTransition(n *v1alpha1.ValidatorNetwork, workloads *workload.NodeSt
 	// unable to start. Only a ready pod shows that its revision works.
 	if state, name := workloads.ByOrdinal[ordinal], workloads.Layout.Name(ordinal); workload.IsReady(state.Pod) {
 		previous := cmp.Or(n.Status.ProvenRevisions[name], t.FromRevision)
-		if MayMigrateData(t) {
+		if MightMigrateData(t) {
 			previous = t.FromRevision
 		}
-		recordProvenRevision(n, name, previous, state.PodRevision, MayMigrateData(t))
+		recordProvenRevision(n, name, previous, state.PodRevision, MightMigrateData(t))
 	}
 	if t.ToKey != "" { // the transition has recorded the new pod's key, and whether a remote signer holds it
 		RosterEntryOf(n, ordinal).RemoteSigner = t.RemoteSigner

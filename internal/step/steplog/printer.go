@@ -93,11 +93,11 @@ func (p *Printer) Results() Results {
 	return p.results
 }
 
-// IsLockReleased reports whether the last step that has logged is release-lock, which ends every operation.
-func (p *Printer) IsLockReleased() bool { return p.inReleaseStep.Load() }
+// IsInReleaseStep reports whether the last step that has logged is release-lock, which ends every operation.
+func (p *Printer) IsInReleaseStep() bool { return p.inReleaseStep.Load() }
 
-// LockReleased receives a value when IsLockReleased becomes true.
-func (p *Printer) LockReleased() <-chan struct{} { return p.released }
+// ReleaseStepReached receives a value when IsInReleaseStep becomes true.
+func (p *Printer) ReleaseStepReached() <-chan struct{} { return p.released }
 
 // Print prints a container's log, and reports whether its step failed. Lines that are not log entries, such as tables,
 // are printed as they are, except that the user's flags are added to the commands in them.

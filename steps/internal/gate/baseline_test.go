@@ -16,7 +16,7 @@ func TestWhatAStartShowsAboutTheData(t *testing.T) {
 		before int64
 		log    string
 		status *chain.Node
-		want   dataSurvival
+		want   dataState
 	}{
 		"nothing yet":                        {100, "", nil, nodeNotStarted},
 		"the log precedes the migration":     {100, line + "100", nil, dataKept},
@@ -28,7 +28,7 @@ func TestWhatAStartShowsAboutTheData(t *testing.T) {
 		"more blocks than a node can sync":   {1e6, "", &chain.Node{Height: 1e6}, dataKept},
 		"possibly a state sync":              {1e6, "", &chain.Node{Height: 1e6, Earliest: 1e6 - 50}, dataPossiblyResynced},
 	} {
-		got, _ := classifySurvival(c.before, c.log, c.status, 10*time.Second)
+		got, _ := classifyData(c.before, c.log, c.status, 10*time.Second)
 		require.Equal(t, c.want, got, name)
 	}
 }

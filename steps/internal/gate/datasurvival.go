@@ -34,22 +34,22 @@ type dataError struct {
 
 func (e *dataError) Unwrap() error { return e.error }
 
-// dataSurvival classifies the chain data with which a new pod has started.
-type dataSurvival int
+// dataState classifies the chain data with which a new pod has started.
+type dataState int
 
 const (
-	nodeNotStarted       dataSurvival = iota // the node has reported no height yet
-	dataKept                                 // the node has started with the data of the old pod
-	dataLost                                 // the node has started without data, or well below its previous height
-	dataPossiblyResynced                     // the node has the blocks, but it might have downloaded them again since it started
+	nodeNotStarted       dataState = iota // the node has reported no height yet
+	dataKept                              // the node has started with the data of the old pod
+	dataLost                              // the node has started without data, or well below its previous height
+	dataPossiblyResynced                  // the node has the blocks, but it might have downloaded them again since it started
 )
 
 // maxSyncRate is an upper bound for the number of blocks that any node can download and execute in a second.
 const maxSyncRate = 2000
 
-// classifySurvival compares the height at which a new pod started with the height of its data before the restart.
+// classifyData compares the height at which a new pod started with the height of its data before the restart.
 // logHead is the beginning of the pod's log. status is nil while the node does not respond.
-func classifySurvival(heightBefore int64, logHead string, status *chain.Node, podAge time.Duration) (_ dataSurvival, startHeight int64) {
+func classifyData(heightBefore int64, logHead string, status *chain.Node, podAge time.Duration) (_ dataState, startHeight int64) {
 	startHeight, inLog := nodelog.HeightAtStartup(logHead)
 	if !inLog && status != nil {
 		startHeight = status.Height
@@ -110,7 +110,7 @@ func (b *Baselines) checkNodeData(ctx context.Context, nodeStates *workload.Node
 	if record.Layout != "" && !workload.IsBeingCreated(node.Pod) {
 		logHead, _ = workload.LogHead(ctx, session.Clients, node.Pod) // without the log, the node's height is the evidence
 	}
-	result, startHeight := classifySurvival(restart.Before.DataHeight, logHead, status, session.Now().Sub(node.Pod.CreationTimestamp.Time))
+	result, startHeight := classifyData(restart.Before.DataHeight, logHead, status, session.Now().Sub(node.Pod.CreationTimestamp.Time))
 	if result == dataLost && b.replacesOutdatedData(ctx, node.Pod, restart.Before.DataHeight) {
 		result = dataKept
 	}

@@ -9,14 +9,14 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/internal/step/admission"
+	"github.com/rollcall-dev/rollcall/internal/step/precondition"
 	"github.com/rollcall-dev/rollcall/internal/transition"
 )
 
@@ -44,7 +44,7 @@ func NeedsPodReplacement(node workload.NodeState, restart *v1alpha1.Transition) 
 type deleter struct {
 	gate       *Gate
 	nodeStates *workload.NodeStates
-	purpose    admission.Purpose
+	purpose    precondition.Purpose
 	// deadline is when the checks that permit the deletion expire. The zero value means never.
 	deadline time.Time
 	recheck  func(context.Context) error // repeats the caller's checks right before a deletion; may be nil
@@ -76,11 +76,11 @@ func (d deleter) pendingDeletions(nodes roster.Ordinals) (deletions []PodDeletio
 func (d deleter) replacement(target PodDeletion) workload.Replacement {
 	result := workload.Replacement{
 		Pod: target.Pod, Revision: target.Revision,
-		Deadline: d.deadline, Recheck: d.recheck, IsSurplus: d.purpose == admission.SurplusPodRemoval,
+		Deadline: d.deadline, Recheck: d.recheck, IsSurplus: d.purpose == precondition.SurplusPodRemoval,
 	}
 	if restart := d.gate.PendingTransition(target.Ordinal); restart != nil &&
-		restart.Pod == string(target.Pod.UID) && d.purpose != admission.Upgrade {
-		result.KeepPinned, result.GraceSeconds = network.MayMigrateData(restart), d.gate.graceSeconds(target.Pod, restart)
+		restart.Pod == string(target.Pod.UID) && d.purpose != precondition.Upgrade {
+		result.KeepPinned, result.GraceSeconds = network.MightMigrateData(restart), d.gate.graceSeconds(target.Pod, restart)
 	}
 	return result
 }
@@ -103,7 +103,7 @@ func (d deleter) replacePods(ctx context.Context, deletions []PodDeletion, refus
 			}
 		}
 		startedAt := time.Now()
-		if err := d.gate.session.Workload.Recreate(ctx, ready, d.gate.session.WorkloadChange()); err != nil || len(deletions) == 0 {
+		if err := d.gate.session.Workload.Recreate(ctx, ready, d.gate.session.WorkloadWriteAuth()); err != nil || len(deletions) == 0 {
 			return err
 		}
 		switch chainResumed, err := d.gate.Baselines.awaitFirstNode(ctx, firstNode); {
@@ -126,17 +126,17 @@ func (d deleter) checkDeletions(
 ) (ready []workload.Replacement, dataUnknown []PodDeletion) {
 	for _, target := range deletions {
 		ordinal := target.Ordinal
-		subject := admission.Subject{Session: d.gate.session, Ordinal: ordinal, Purpose: d.purpose,
-			Action: admission.Replace, Units: d.nodeStates, Revision: target.Revision}
-		if err := admission.CheckAll(ctx, subject); err != nil {
+		subject := precondition.Subject{Session: d.gate.session, Ordinal: ordinal, Purpose: d.purpose,
+			Action: precondition.Replace, NodeStates: d.nodeStates, Revision: target.Revision}
+		if err := precondition.CheckAll(ctx, subject); err != nil {
 			refused[ordinal] = err
 			continue
 		}
 		podIsGone := d.nodeStates.ByOrdinal[ordinal].Pod == nil || d.nodeStates.ByOrdinal[ordinal].Pod.UID != target.Pod.UID
-		dataResult, err := admission.CheckDataSurvives(ctx, subject)
+		dataResult, err := precondition.CheckDataSurvives(ctx, subject)
 		survivalKnown := err == nil && dataResult.Verdict != restartcheck.Unknown
 		// Tests can disable the safety check "one-node-first", to show that all nodes could then lose their data at once.
-		if podIsGone || survivalKnown || control.Disabled("one-node-first") {
+		if podIsGone || survivalKnown || guardswitch.DisabledByTest("one-node-first") {
 			ready = append(ready, d.replacement(target))
 		} else {
 			dataUnknown = append(dataUnknown, target)
@@ -160,7 +160,7 @@ func (d deleter) scaleToZero(ctx context.Context, nodes roster.Ordinals, refused
 		if err := d.replacePods(ctx, shortGrace, refused); err != nil {
 			return err
 		}
-		refused.Add(roster.Ordinals{ordinal}, checkAdmission(ctx, session, d.purpose, admission.Stop, ordinal))
+		refused.Add(roster.Ordinals{ordinal}, checkAdmission(ctx, session, d.purpose, precondition.Stop, ordinal))
 		if refused[ordinal] != nil {
 			continue
 		}
@@ -168,7 +168,7 @@ func (d deleter) scaleToZero(ctx context.Context, nodes roster.Ordinals, refused
 			return workload.ErrChecksExpired
 		}
 		session.Log.Info("stopping " + NameWithCluster(session, ordinal))
-		if err := session.Workload.SetRunning(ctx, ordinal, false, session.WorkloadChange()); err != nil {
+		if err := session.Workload.SetRunning(ctx, ordinal, false, session.WorkloadWriteAuth()); err != nil {
 			return err
 		}
 	}

@@ -41,7 +41,7 @@ import (
 // Gate records, checks and performs the pod deletions of a run that holds the network's lock.
 type Gate struct {
 	session  *step.Session
-	Timeouts readiness.Patience
+	Timeouts readiness.Timeouts
 	// ResumesEarlierRun is true if the transitions were left by an earlier run. No user is watching such a run, so the
 	// gate does not wait for a user's action or for a halted chain.
 	ResumesEarlierRun bool
@@ -67,7 +67,7 @@ type Gate struct {
 }
 
 // New returns a gate for the restarts that the session's run begins.
-func New(s *step.Session, timeouts readiness.Patience) *Gate {
+func New(s *step.Session, timeouts readiness.Timeouts) *Gate {
 	g := &Gate{session: s, Timeouts: timeouts, recordedTransitions: map[int]*v1alpha1.Transition{}, imagesCheckedAt: map[replacementKey]time.Time{}}
 	g.Baselines = &Baselines{gate: g, dataChecked: map[types.UID]bool{}, historyChecked: map[types.UID]bool{}}
 	return g
@@ -169,14 +169,14 @@ func (g *Gate) ListNodeStates(ctx context.Context) (nodeStates *workload.NodeSta
 	return nodeStates, err
 }
 
-// RolloutFacts returns the planner that decides which pod template revision each node gets.
-func (g *Gate) RolloutFacts(nodeStates *workload.NodeStates) *rollout.Planner {
+// RolloutPlanner returns the planner that decides which pod template revision each node gets.
+func (g *Gate) RolloutPlanner(nodeStates *workload.NodeStates) *rollout.Planner {
 	return rollout.NewPlanner(g.session.Network, nodeStates)
 }
 
 // ApplyWorkloadChanges changes pod templates and update strategies.
 func (g *Gate) ApplyWorkloadChanges(ctx context.Context, updates []workload.Update) error {
-	_, err := g.session.Workload.Apply(ctx, updates, g.session.WorkloadChange())
+	_, err := g.session.Workload.Apply(ctx, updates, g.session.WorkloadWriteAuth())
 	return err
 }
 
@@ -197,7 +197,7 @@ func (g *Gate) PauseRollouts(ctx context.Context) (*workload.NodeStates, error) 
 	if err != nil {
 		return nil, err
 	}
-	if pauses := g.RolloutFacts(nodeStates).UpdatesToPause(g.session.DesiredNodes()); len(pauses) > 0 {
+	if pauses := g.RolloutPlanner(nodeStates).UpdatesToPause(g.session.DesiredNodes()); len(pauses) > 0 {
 		if err := g.ApplyWorkloadChanges(ctx, pauses); err != nil {
 			return nil, err
 		}
@@ -208,14 +208,14 @@ func (g *Gate) PauseRollouts(ctx context.Context) (*workload.NodeStates, error) 
 	return g.releaseGitOpsHolds(ctx, nodeStates)
 }
 
-// SettleUpdateStrategies ensures that an evicted pod is recreated with the revision that it runs now. It pauses the
+// KeepRevisionsOnEviction ensures that an evicted pod is recreated with the revision that it runs now. It pauses the
 // rollouts, and sets the update strategy OnDelete wherever Kubernetes would otherwise use an older revision.
-func (g *Gate) SettleUpdateStrategies(ctx context.Context) error {
+func (g *Gate) KeepRevisionsOnEviction(ctx context.Context) error {
 	nodeStates, err := g.PauseRollouts(ctx)
 	if err != nil {
 		return err
 	}
-	return g.ApplyWorkloadChanges(ctx, g.RolloutFacts(nodeStates).UpdatesToPin())
+	return g.ApplyWorkloadChanges(ctx, g.RolloutPlanner(nodeStates).UpdatesToPin())
 }
 
 // OldPodStillExists reports whether the pod that a transition is to replace still exists and is not terminating.

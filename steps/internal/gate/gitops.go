@@ -11,9 +11,9 @@ import (
 // A hold is an annotation that keeps Flux or Argo CD from overwriting a StatefulSet during a restart. The function
 // also updates Rollcall's other GitOps annotations.
 func (g *Gate) releaseGitOpsHolds(ctx context.Context, nodeStates *workload.NodeStates) (*workload.NodeStates, error) {
-	planner, changed := g.RolloutFacts(nodeStates), false
+	planner, changed := g.RolloutPlanner(nodeStates), false
 	for _, ordinal := range planner.GitOpsManagedNodes() {
-		annotations, writeAuth := planner.GitOpsAnnotations(ordinal), g.session.WorkloadChange()
+		annotations, writeAuth := planner.GitOpsAnnotations(ordinal), g.session.WorkloadWriteAuth()
 		if nodeStates.ByOrdinal[ordinal].GitOps.HasAnnotations(annotations) {
 			continue
 		}

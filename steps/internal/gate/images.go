@@ -13,7 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/internal/step/admission"
+	"github.com/rollcall-dev/rollcall/internal/step/precondition"
 	"github.com/rollcall-dev/rollcall/steps/internal/imagepull"
 )
 
@@ -77,7 +77,7 @@ func (g *Gate) PullImages(
 func (g *Gate) filterByImages(
 	ctx context.Context, request StopRequest, nodeStates *workload.NodeStates, nodes roster.Ordinals, refused Refusals,
 ) (roster.Ordinals, error) {
-	if !admission.ImagePullWaivers.IsRequiredFor(request.Purpose) {
+	if !precondition.ImagePullWaivers.IsRequiredFor(request.Purpose) {
 		return nodes, nil
 	}
 	result, err := g.PullImages(ctx, nodeStates, g.restartsNeedingImageCheck(request, nodeStates, nodes), imagepull.AlwaysPulled, pullTimeout)
@@ -101,12 +101,12 @@ func (g *Gate) restartsNeedingImageCheck(request StopRequest, nodeStates *worklo
 		ordinal := target.Ordinal
 		checkedRecently := time.Since(g.imagesCheckedAt[replacementKey{target.Pod.UID, target.Revision}]) < MaxCheckAge
 		// A pod that has never signed is rolled back without this check, because keeping it has no benefit.
-		rollsBackBrokenPod := request.Purpose == admission.Rollback && HasNotSignedSinceStart(g.LastCensus, ordinal)
+		rollsBackBrokenPod := request.Purpose == precondition.Rollback && HasNotSignedSinceStart(g.LastCensus, ordinal)
 		if !nodes.Has(ordinal) || checkedRecently || rollsBackBrokenPod {
 			continue
 		}
 		restart := restartcheck.Restart{Ordinal: ordinal, Revision: target.Revision}
-		if pending := g.PendingTransition(ordinal); pending != nil && request.Purpose == admission.Restart {
+		if pending := g.PendingTransition(ordinal); pending != nil && request.Purpose == precondition.Restart {
 			restart.RollbackRevision = RestartCheckInput(ordinal, pending).RollbackRevision
 		}
 		restarts = append(restarts, restart)

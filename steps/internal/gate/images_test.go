@@ -8,7 +8,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/step/admission"
+	"github.com/rollcall-dev/rollcall/internal/step/precondition"
 	"github.com/rollcall-dev/rollcall/steps/internal/steptest"
 )
 
@@ -24,7 +24,7 @@ func TestARegistryOutageKeepsOnlyAWorkingNodeRunning(t *testing.T) {
 		"a crashed validator":        {corev1.PullAlways, (*steptest.Validator).Crash, fault.OK},
 		"a silent validator":         {corev1.PullAlways, func(v *steptest.Validator) { v.Signs = steptest.NeverSigns }, fault.OK},
 	} {
-		for _, purpose := range []admission.Purpose{admission.Restart, admission.Rollback, admission.Resync} {
+		for _, purpose := range []precondition.Purpose{precondition.Restart, precondition.Rollback, precondition.Resync} {
 			steptest.Run(t, string(purpose)+" of "+name, func(t *testing.T, f *steptest.Fake) {
 				f.SetPodSpec(t, corev1.PodSpec{
 					Containers: []corev1.Container{{

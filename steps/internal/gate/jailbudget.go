@@ -5,8 +5,8 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -28,7 +28,7 @@ func JailBudget(ctx context.Context, session *step.Session, observed *census.Cen
 	}
 	atRisk := observed.SignedRecently(validator.Identity.Address) || validator.Pod != nil &&
 		IsFreshlyRestarted(observed, validator.Pod, plan.RestartTime(session.Network))
-	return readJailBudget(ctx, session, observed, validator, atRisk && !control.Disabled("unknown-jail-budget"))
+	return readJailBudget(ctx, session, observed, validator, atRisk && !guardswitch.DisabledByTest("unknown-jail-budget"))
 }
 
 // IncomingJailBudget is like JailBudget, for a validator whose key is being moved to this network, and that still

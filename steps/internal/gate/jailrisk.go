@@ -9,8 +9,8 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
@@ -66,7 +66,7 @@ func (g *Gate) rememberJailRefusal(observed *census.Census, validator census.Val
 
 func (g *Gate) checkValidatorJailRisk(ctx context.Context, observed *census.Census, validator census.Validator, restart *v1alpha1.Transition) error {
 	isSigning, starting := observed.SignedRecently(validator.Identity.Address), IsStarting(validator.Pod, g.RestartTime())
-	recovering := mayHaveRecovered(observed, validator) && transition.CanRollBack(restart) && !control.Disabled("late-deadline")
+	recovering := mightHaveRecovered(observed, validator) && transition.CanRollBack(restart) && !guardswitch.DisabledByTest("late-deadline")
 	if !isSigning && !starting && !recovering {
 		return nil // the validator is down already, so the restart needs no deadline
 	}
@@ -88,7 +88,7 @@ func (g *Gate) checkValidatorJailRisk(ctx context.Context, observed *census.Cens
 		neededTime, neededFor = 2*outage, "a restart and its rollback take"
 	}
 	wouldSign := isSigning || IsFreshlyRestarted(observed, validator.Pod, g.RestartTime()) || starting && awaitsFirstContainerRestart(validator.Pod)
-	if wouldSign && timeUntilJailed < neededTime && !control.Disabled("restart-jail-risk") {
+	if wouldSign && timeUntilJailed < neededTime && !guardswitch.DisabledByTest("restart-jail-risk") {
 		return fault.New(fault.Refused, "a restart could get %s jailed: it may miss only %s, and %s up to %s",
 			observed.DisplayName(validator.Ordinal), census.FormatBlocks(int(blocks), observed.DurationOfBlocks(1)),
 			neededFor, neededTime.Round(time.Second)).
@@ -174,10 +174,10 @@ func IsStarting(pod *corev1.Pod, restartTime time.Duration) bool {
 	return pod != nil && workload.StartupProblem(pod) == "" && (!workload.IsReady(pod) || time.Since(workload.StartedAt(pod)) < restartTime)
 }
 
-// mayHaveRecovered reports whether a validator that has not signed recently might be working again: its node is synced,
+// mightHaveRecovered reports whether a validator that has not signed recently might be working again: its node is synced,
 // or its pod is ready although the node does not respond. Its restart then needs a jail deadline too, because a timely
 // rollback could still prevent the jailing.
-func mayHaveRecovered(observed *census.Census, validator census.Validator) bool {
+func mightHaveRecovered(observed *census.Census, validator census.Validator) bool {
 	synced, _ := observed.IsSynced(&validator)
 	return synced || validator.NodeErr != nil && workload.IsReady(validator.Pod)
 }

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/rollcall-dev/rollcall/internal/census/keycopy"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -18,7 +18,7 @@ import (
 //
 // Unreadable clusters and Secrets are skipped, because otherwise the loss of one cluster would stop every run.
 func CheckNoKeyCopies(ctx context.Context, session *step.Session, addresses map[int]string) error {
-	if !session.Layout.IsMultiCluster() || session.Network.Spec.Clusters == nil || control.Disabled("key-copies") {
+	if !session.Layout.IsMultiCluster() || session.Network.Spec.Clusters == nil || guardswitch.DisabledByTest("key-copies") {
 		return nil
 	}
 	locations := keycopy.Locations{}

@@ -15,7 +15,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
-	"github.com/rollcall-dev/rollcall/internal/step/admission"
+	"github.com/rollcall-dev/rollcall/internal/step/precondition"
 	"github.com/rollcall-dev/rollcall/steps/internal/steptest"
 )
 
@@ -68,10 +68,10 @@ func TestATemplateThatLacksTheKeyOfAMemberIsNotDeployed(t *testing.T) {
 	})
 	steptest.Run(t, "at the height of an upgrade", func(t *testing.T, f *steptest.Fake) {
 		g := setUp(t, f)
-		x := admission.Subject{Session: g.session, Ordinal: 4, Purpose: admission.Upgrade, Action: admission.Replace, Units: g.LastCensus.NodeStates, Revision: pending}
-		require.ErrorContains(t, admission.CheckAll(t.Context(), x), "does not mount the key in Secret keys-4")
+		x := precondition.Subject{Session: g.session, Ordinal: 4, Purpose: precondition.Upgrade, Action: precondition.Replace, NodeStates: g.LastCensus.NodeStates, Revision: pending}
+		require.ErrorContains(t, precondition.CheckAll(t.Context(), x), "does not mount the key in Secret keys-4")
 		x.Ordinal = 3
-		require.NoError(t, admission.CheckAll(t.Context(), x))
+		require.NoError(t, precondition.CheckAll(t.Context(), x))
 	})
 }
 

@@ -10,7 +10,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/internal/step/admission"
+	"github.com/rollcall-dev/rollcall/internal/step/precondition"
 )
 
 // This file determines whether a running pod has loaded a private consensus key. Before a key is used somewhere else,
@@ -66,6 +66,6 @@ func ReadKeyState(ctx context.Context, session *step.Session, pod *corev1.Pod) K
 
 // LacksPrivateKey reports whether neither a validator's Secret nor its pod has a private consensus key.
 func LacksPrivateKey(ctx context.Context, session *step.Session, ordinal int, pod *corev1.Pod) (bool, error) {
-	_, hasOnlyPublicKey, err := admission.ReadSecretKey(ctx, session, ordinal)
+	_, hasOnlyPublicKey, err := precondition.ReadSecretKey(ctx, session, ordinal)
 	return err == nil && hasOnlyPublicKey && ReadKeyState(ctx, session, pod).IsAssumedKeyless(), err
 }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
-	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 	"github.com/rollcall-dev/rollcall/internal/plan"
@@ -71,7 +71,7 @@ func (g *Gate) graceSeconds(pod *corev1.Pod, restart *v1alpha1.Transition) int64
 	// already, so count from the current height.
 	case transition.TraitsOf(restart).IsRollback || restart.Resync != nil && restart.Resync.Conclusion == string(nodeapi.RestorePreviousData):
 		reserveRestartTime(g.LastCensus.DurationOfBlocks(restart.JailHeight - g.LastCensus.Height))
-	case !plan.StopsSlowly(pod) && !control.Disabled("grace-leaves-a-restart"):
+	case !plan.StopsSlowly(pod) && !guardswitch.DisabledByTest("grace-leaves-a-restart"):
 		// Even a node that usually stops quickly might hang, and then use its whole grace period.
 		reserveRestartTime(timeUntilJail(g.LastCensus, restart))
 	}
@@ -103,7 +103,7 @@ func (g *Gate) IsJailNear(observed *census.Census, validator *census.Validator, 
 	if transition.CanRollBack(restart) && FailsToStart(validator, restart) {
 		earliestHeight = restart.Height
 	}
-	return observed.Height > max(earliestHeight, restart.JailHeight-reservedBlocks) && !control.Disabled("jail-deadline")
+	return observed.Height > max(earliestHeight, restart.JailHeight-reservedBlocks) && !guardswitch.DisabledByTest("jail-deadline")
 }
 
 // FailsToStart reports whether the replacement pod crashes, or has an error that will not resolve itself.

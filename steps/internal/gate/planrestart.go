@@ -15,13 +15,13 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/internal/step/admission"
+	"github.com/rollcall-dev/rollcall/internal/step/precondition"
 	"github.com/rollcall-dev/rollcall/internal/transition"
 )
 
 // This file plans the restart of a chain node, and checks the plan before anything is changed. The plan is a
 // transition: the record of an unfinished restart in the ValidatorNetwork's status. A census is the observed state of
-// the pods and the chain. Package admission has the safety checks.
+// the pods and the chain. Package precondition has the safety checks.
 
 // NewTransition returns a transition that replaces a node's pod and keeps its StatefulSet revision.
 func NewTransition(kind v1alpha1.TransitionKind, height int64, node workload.NodeState) *v1alpha1.Transition {
@@ -55,8 +55,8 @@ type RestartOptions struct {
 	UseCurrentTemplate, NoRollback bool
 	// NextUpgrade is the chain's next upgrade.
 	NextUpgrade chain.Upgrade
-	// Purpose selects the checks before the stop. It defaults to admission.Restart.
-	Purpose admission.Purpose
+	// Purpose selects the checks before the stop. It defaults to precondition.Restart.
+	Purpose precondition.Purpose
 }
 
 // RestartCheckInput converts a transition into the input of package restartcheck.
@@ -93,25 +93,25 @@ func PlanRestart(
 		return nil, fault.New(fault.Refused, "%s has no pod to restart, because it has not been started", observed.DisplayName(validator.Ordinal)).
 			WithAdvice("finish the scale-up first: %s", remedy.Scale(len(session.DesiredValidators)))
 	}
-	return restart, admission.CheckAll(ctx, admission.Subject{
-		Session: session, Ordinal: validator.Ordinal, Purpose: cmp.Or(options.Purpose, admission.Restart), Action: admission.Replace,
-		Units: observed.NodeStates, Revision: restart.ToRevision, PlannedTransition: restart,
-		Plan: &admission.Plan{Census: observed, Restart: RestartCheckInput(validator.Ordinal, restart), NextUpgrade: options.NextUpgrade},
+	return restart, precondition.CheckAll(ctx, precondition.Subject{
+		Session: session, Ordinal: validator.Ordinal, Purpose: cmp.Or(options.Purpose, precondition.Restart), Action: precondition.Replace,
+		NodeStates: observed.NodeStates, Revision: restart.ToRevision, PlannedTransition: restart,
+		Plan: &precondition.Plan{Census: observed, Restart: RestartCheckInput(validator.Ordinal, restart), NextUpgrade: options.NextUpgrade},
 	})
 }
 
 // CheckKeyChangeRestart checks that a validator's pod can be restarted with the key in its Secret, and with nothing
 // else changed.
 func CheckKeyChangeRestart(ctx context.Context, session *step.Session, observed *census.Census, ordinal int, nextUpgrade chain.Upgrade) error {
-	node, action := observed.NodeStates.ByOrdinal[ordinal], admission.Replace
+	node, action := observed.NodeStates.ByOrdinal[ordinal], precondition.Replace
 	if node.Pod == nil {
-		action = admission.Start
+		action = precondition.Start
 	}
 	restart := NewTransition(v1alpha1.TransitionRestart, observed.Height, node)
-	err := admission.CheckAll(ctx, admission.Subject{
-		Session: session, Ordinal: ordinal, Purpose: admission.KeyChange, Action: action,
-		Units: observed.NodeStates, Revision: node.PodRevision, PlannedTransition: restart,
-		Plan: &admission.Plan{Restart: restartcheck.Restart{Ordinal: ordinal, Revision: node.PodRevision}, NextUpgrade: nextUpgrade},
+	err := precondition.CheckAll(ctx, precondition.Subject{
+		Session: session, Ordinal: ordinal, Purpose: precondition.KeyChange, Action: action,
+		NodeStates: observed.NodeStates, Revision: node.PodRevision, PlannedTransition: restart,
+		Plan: &precondition.Plan{Restart: restartcheck.Restart{Ordinal: ordinal, Revision: node.PodRevision}, NextUpgrade: nextUpgrade},
 	})
 	if err != nil {
 		return err
@@ -124,14 +124,14 @@ func CheckKeyChangeRestart(ctx context.Context, session *step.Session, observed 
 // ordinal, and may be nil.
 func CheckPlannedRestarts(
 	ctx context.Context, session *step.Session, nodeStates *workload.NodeStates,
-	purpose admission.Purpose, restarts []restartcheck.Restart, transitions map[int]*v1alpha1.Transition,
+	purpose precondition.Purpose, restarts []restartcheck.Restart, transitions map[int]*v1alpha1.Transition,
 ) error {
 	for _, r := range restarts {
-		subject := admission.Subject{
-			Session: session, Ordinal: r.Ordinal, Purpose: purpose, Action: admission.Replace,
-			Units: nodeStates, Revision: r.Revision, PlannedTransition: transitions[r.Ordinal], Plan: &admission.Plan{Restart: r},
+		subject := precondition.Subject{
+			Session: session, Ordinal: r.Ordinal, Purpose: purpose, Action: precondition.Replace,
+			NodeStates: nodeStates, Revision: r.Revision, PlannedTransition: transitions[r.Ordinal], Plan: &precondition.Plan{Restart: r},
 		}
-		if err := admission.CheckAll(ctx, subject); err != nil {
+		if err := precondition.CheckAll(ctx, subject); err != nil {
 			return err
 		}
 	}
@@ -141,13 +141,13 @@ func CheckPlannedRestarts(
 // CheckPlannedScaling checks a planned stop or start that changes the replicas of a workload.
 func CheckPlannedScaling(
 	ctx context.Context, session *step.Session, nodeStates *workload.NodeStates,
-	purpose admission.Purpose, action admission.Action, nodes roster.Ordinals,
+	purpose precondition.Purpose, action precondition.Action, nodes roster.Ordinals,
 ) error {
 	var checks []func() error
 	for _, ordinal := range nodes {
-		subject := admission.Subject{Session: session, Ordinal: ordinal, Purpose: purpose,
-			Action: action, Units: nodeStates, Plan: &admission.Plan{}}
-		checks = append(checks, func() error { return admission.CheckAll(ctx, subject) })
+		subject := precondition.Subject{Session: session, Ordinal: ordinal, Purpose: purpose,
+			Action: action, NodeStates: nodeStates, Plan: &precondition.Plan{}}
+		checks = append(checks, func() error { return precondition.CheckAll(ctx, subject) })
 	}
 	return session.RunChecks(checks...)
 }

@@ -47,7 +47,7 @@ func WithPodActions(session *step.Session, poll func(context.Context, *PodAction
 		}
 		var actionErr error
 		if actions.StartDelayedPodsOf != nil {
-			actionErr = workload.CreateBlockedPods(ctx, session.Clients, actions.StartDelayedPodsOf, session.WorkloadChange())
+			actionErr = workload.CreateBlockedPods(ctx, session.Clients, actions.StartDelayedPodsOf, session.WorkloadWriteAuth())
 		}
 		if fault.HasCode(actionErr, fault.Config) {
 			// The failure to create the delayed pods is not fatal: the StatefulSet controller still starts them, one

@@ -7,8 +7,8 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
@@ -41,7 +41,7 @@ func (g *Gate) TakeCensusWithPeers(ctx context.Context, changingNodes ...int) (*
 // ReuseOrTakeCensusWithPeers is like TakeCensusWithPeers, but may reuse the census with which the previous restart
 // was just verified.
 func (g *Gate) ReuseOrTakeCensusWithPeers(ctx context.Context) (*census.Census, error) {
-	if !g.mayReuseLastCensus() {
+	if !g.canReuseLastCensus() {
 		return g.TakeCensusWithPeers(ctx)
 	}
 	g.readConnections(ctx, g.LastCensus)
@@ -62,9 +62,9 @@ func (g *Gate) readConnections(ctx context.Context, observed *census.Census) {
 	}
 }
 
-// mayReuseLastCensus reports whether the latest census can be reused to save requests between clusters. Within one
+// canReuseLastCensus reports whether the latest census can be reused to save requests between clusters. Within one
 // cluster, requests are fast enough to take a new census.
-func (g *Gate) mayReuseLastCensus() bool {
+func (g *Gate) canReuseLastCensus() bool {
 	if !g.session.Layout.IsMultiCluster() || !g.LastCensus.IsFresh() {
 		return false
 	}
@@ -72,7 +72,7 @@ func (g *Gate) mayReuseLastCensus() bool {
 	if len(nodeStates.UnreadableNodes()) > 0 || nodeStates.HasUnobservedChange() {
 		return false
 	}
-	rolloutsArePaused := len(g.RolloutFacts(nodeStates).UpdatesToPause(g.session.DesiredNodes())) == 0
+	rolloutsArePaused := len(g.RolloutPlanner(nodeStates).UpdatesToPause(g.session.DesiredNodes())) == 0
 	return rolloutsArePaused
 }
 
@@ -100,7 +100,7 @@ func (g *Gate) awaitQuorum(
 	poll := func(ctx context.Context, _ *step.BlockMonitor) (step.PollResult, error) {
 		decision = quorumDecision{checkedAt: time.Now(), refused: Refusals{}}
 		needQuorumCheck := slices.DeleteFunc(slices.Clone(nodes), func(ordinal int) bool {
-			return g.IsChainPauseAccepted(ordinal) || isOutOfConsensus(ctx, ordinal) || control.Disabled("restart-quorum")
+			return g.IsChainPauseAccepted(ordinal) || isOutOfConsensus(ctx, ordinal) || guardswitch.DisabledByTest("restart-quorum")
 		})
 		if len(needQuorumCheck) == 0 {
 			return step.Done(), nil
@@ -199,7 +199,7 @@ func (g *Gate) IsChainPauseAccepted(ordinal int) bool {
 // HasNotSignedSinceStart reports whether a validator in the consensus set has not signed since its process started. It
 // is also true for a node that does not vote while its validator signs through another node.
 func HasNotSignedSinceStart(observed *census.Census, ordinal int) bool {
-	if observed == nil || control.Disabled("silent-bystander") {
+	if observed == nil || guardswitch.DisabledByTest("silent-bystander") {
 		return false
 	}
 	validator := observed.Get(ordinal)

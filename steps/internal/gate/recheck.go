@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/rollcall-dev/rollcall/internal/census"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
@@ -21,12 +21,12 @@ const (
 	recheckTimeout = 2 * time.Second
 	// recheckValidity is how long the deletions of a batch reuse one confirmation.
 	recheckValidity = time.Second
-	// recheckSources is the number of nodes that are asked for a new block.
-	recheckSources = 3
+	// recheckNodeCount is the number of nodes that are asked for a new block.
+	recheckNodeCount = 3
 )
 
-// errResumed is wrapped in the error of a deletion that is skipped because the halt is ending.
-var errResumed = errors.New("the chain is resuming")
+// errChainResuming is wrapped in the error of a deletion that is skipped because the halt is ending.
+var errChainResuming = errors.New("the chain is resuming")
 
 // HaltEndDetector returns the function for StopRequest.IsHaltEnding. observed is the state of the pods and the halted
 // chain at the time when the caller chose the nodes to stop. The function reports true if there is a new block, or if
@@ -43,7 +43,7 @@ func (g *Gate) HaltEndDetector(observed *census.Census, nodes roster.Ordinals) f
 				return true
 			}
 		}
-		return g.session.HasNewBlockSince(ctx, observed, recheckSources)
+		return g.session.HasNewBlockSince(ctx, observed, recheckNodeCount)
 	}
 }
 
@@ -58,7 +58,7 @@ type haltCheck struct {
 // haltRecheckOf returns the function that runs immediately before each pod deletion of a request; nil if the request
 // does not depend on a halt.
 func haltRecheckOf(request StopRequest) func(context.Context) error {
-	if request.IsHaltEnding == nil || control.Disabled("halt-proof") {
+	if request.IsHaltEnding == nil || guardswitch.DisabledByTest("halt-proof") {
 		return nil
 	}
 	shared := &haltCheck{isHaltEnding: request.IsHaltEnding, lock: make(chan struct{}, 1)}
@@ -78,7 +78,7 @@ func (h *haltCheck) check(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, recheckTimeout)
 	defer cancel()
 	if h.isHaltEnding(ctx) {
-		h.err = fault.New(fault.Transient, "no further pod is deleted, because %w: %w", errResumed, workload.ErrChecksExpired)
+		h.err = fault.New(fault.Transient, "no further pod is deleted, because %w: %w", errChainResuming, workload.ErrChecksExpired)
 	}
 	h.checkedAt = time.Now()
 	return h.err

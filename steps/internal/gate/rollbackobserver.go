@@ -5,7 +5,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
-	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/transition"
 )
 
@@ -25,7 +25,7 @@ func checkRollbackObservable(c *census.Census, ordinal int, restart *v1alpha1.Tr
 	if !transition.CanRollBack(restart) || len(c.UnmanagedValidators) == 0 {
 		return nil
 	}
-	if c.BlockInterval <= 0 || c.DurationOfBlocks(jailBudget) >= unobservedRollbackTime || control.Disabled("blind-trial") {
+	if c.BlockInterval <= 0 || c.DurationOfBlocks(jailBudget) >= unobservedRollbackTime || guardswitch.DisabledByTest("blind-trial") {
 		return nil
 	}
 	budgetText := census.FormatBlocks(int(jailBudget), c.BlockInterval)

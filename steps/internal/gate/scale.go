@@ -6,22 +6,22 @@ import (
 	"slices"
 
 	"github.com/rollcall-dev/rollcall/internal/census"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/internal/step/admission"
+	"github.com/rollcall-dev/rollcall/internal/step/precondition"
 	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
 )
 
-// This file stops and starts chain nodes by changing the replicas of their workloads. Package admission has the
+// This file stops and starts chain nodes by changing the replicas of their workloads. Package precondition has the
 // safety checks for each stop and start. A node is identified by its ordinal, its number in the network.
 
-func checkAdmission(ctx context.Context, session *step.Session, purpose admission.Purpose, action admission.Action, ordinal int) error {
-	return admission.CheckAll(ctx, admission.Subject{Session: session, Ordinal: ordinal, Purpose: purpose, Action: action})
+func checkAdmission(ctx context.Context, session *step.Session, purpose precondition.Purpose, action precondition.Action, ordinal int) error {
+	return precondition.CheckAll(ctx, precondition.Subject{Session: session, Ordinal: ordinal, Purpose: purpose, Action: action})
 }
 
 // Scale starts and stops validator pods so that exactly the given ordinals run. If a stop is refused, nothing changes.
@@ -29,45 +29,45 @@ func checkAdmission(ctx context.Context, session *step.Session, purpose admissio
 // StatefulSet, however, the pods with higher ordinals than the refused pod cannot start either.
 func Scale(ctx context.Context, session *step.Session, nodeStates *workload.NodeStates, pods roster.Ordinals) (changed bool, err error) {
 	for _, ordinal := range nodeStates.ExpectedValidators().Without(pods) {
-		if err := checkAdmission(ctx, session, admission.Scaling, admission.Stop, ordinal); err != nil {
+		if err := checkAdmission(ctx, session, precondition.Scaling, precondition.Stop, ordinal); err != nil {
 			return false, err
 		}
 	}
 	var refusal error
 	for _, ordinal := range pods.Without(nodeStates.ExpectedValidators()) {
-		start := admission.Subject{Session: session, Ordinal: ordinal,
-			Purpose: admission.Scaling, Action: admission.Start, Units: nodeStates}
-		if err := admission.CheckAll(ctx, start); err != nil {
+		start := precondition.Subject{Session: session, Ordinal: ordinal,
+			Purpose: precondition.Scaling, Action: precondition.Start, NodeStates: nodeStates}
+		if err := precondition.CheckAll(ctx, start); err != nil {
 			refusal = cmp.Or(refusal, err)
 			pods = slices.DeleteFunc(slices.Clone(pods), func(other int) bool {
 				return other == ordinal || other > ordinal && nodeStates.SharedStatefulSet != nil
 			})
 		}
 	}
-	change := session.WorkloadChange()
+	change := session.WorkloadWriteAuth()
 	change.CopySourceImage = nodeStates.CopySourceImage
 	changed, err = session.Workload.ScaleTo(ctx, pods, change)
 	return changed, cmp.Or(err, refusal)
 }
 
 // StartNode starts a node whose own workload is scaled to zero.
-func StartNode(ctx context.Context, session *step.Session, purpose admission.Purpose, ordinal int) error {
-	if refusal := checkAdmission(ctx, session, purpose, admission.Start, ordinal); refusal != nil {
+func StartNode(ctx context.Context, session *step.Session, purpose precondition.Purpose, ordinal int) error {
+	if refusal := checkAdmission(ctx, session, purpose, precondition.Start, ordinal); refusal != nil {
 		if nodeStates, err := session.Workload.List(ctx); err != nil || !nodeStates.ByOrdinal[ordinal].ExpectsPod {
 			return refusal
 		}
 		return nil // the workload is scaled up already, so the refusal does not matter
 	}
-	return session.Workload.SetRunning(ctx, ordinal, true, session.WorkloadChange())
+	return session.Workload.SetRunning(ctx, ordinal, true, session.WorkloadWriteAuth())
 }
 
 // FenceOldNode stops a node in the cluster that its key was moved out of. It also keeps the node's StatefulSet from
 // starting another pod, which could double-sign.
 func FenceOldNode(ctx context.Context, session *step.Session, ordinal int, cluster string) error {
-	if err := checkAdmission(ctx, session, admission.Move, admission.Stop, ordinal); err != nil {
+	if err := checkAdmission(ctx, session, precondition.Move, precondition.Stop, ordinal); err != nil {
 		return err
 	}
-	return workload.Fence(ctx, session.Clients.ForCluster(cluster), session.Layout.StatefulSetName(ordinal), session.WorkloadChange())
+	return workload.Fence(ctx, session.Clients.ForCluster(cluster), session.Layout.StatefulSetName(ordinal), session.WorkloadWriteAuth())
 }
 
 // DeleteSurplusPods deletes the pods that a scale-down is about to remove, if the chain could not tolerate the same
@@ -76,7 +76,7 @@ func FenceOldNode(ctx context.Context, session *step.Session, ordinal int, clust
 // The reason is a gap in PodDisruptionBudgets. After a scale-down, the budget expects fewer pods, but counts a
 // removed pod as healthy until it terminates. Each such pod would therefore allow the eviction of another validator.
 func DeleteSurplusPods(ctx context.Context, session *step.Session, observed *census.Census, surplus roster.Ordinals) error {
-	if len(surplus) == 0 || plan.ToleratesSurplusEvictions(session.Network, observed, surplus) || control.Disabled("surplus-pods") {
+	if len(surplus) == 0 || plan.ToleratesSurplusEvictions(session.Network, observed, surplus) || guardswitch.DisabledByTest("surplus-pods") {
 		return nil
 	}
 	var deletions []PodDeletion
@@ -90,8 +90,8 @@ func DeleteSurplusPods(ctx context.Context, session *step.Session, observed *cen
 			deletions = append(deletions, PodDeletion{Ordinal: ordinal, Pod: pod})
 		}
 	}
-	err := New(session, readiness.Patience{}).Stop(ctx,
-		StopRequest{Purpose: admission.SurplusPodRemoval, Deletions: deletions, NodeStates: observed.NodeStates})
+	err := New(session, readiness.Timeouts{}).Stop(ctx,
+		StopRequest{Purpose: precondition.SurplusPodRemoval, Deletions: deletions, NodeStates: observed.NodeStates})
 	if RefusalsIn(err) != nil { // the scale-down will stop the pods whose deletion was refused
 		return nil
 	}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
@@ -76,7 +76,7 @@ func (st *StartTracker) ObserveProgress(nodeStates *workload.NodeStates, nodes m
 		state.responded, state.height = state.responded || responds, max(state.height, node.Height)
 		progress = progress || (starting || syncing) && time.Since(state.lastProgress) < st.limit
 	}
-	return progress && !control.Disabled("slow-start")
+	return progress && !guardswitch.DisabledByTest("slow-start")
 }
 
 // AllResponded reports whether ObserveProgress has seen the current process of each node respond.

@@ -7,10 +7,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
-	"github.com/rollcall-dev/rollcall/internal/step/admission"
+	"github.com/rollcall-dev/rollcall/internal/step/precondition"
 )
 
 // This file has Gate.Stop, which stops chain nodes after checking that this is safe. A transition is the record of an
@@ -19,7 +19,7 @@ import (
 // StopRequest specifies which nodes Stop stops, and how.
 type StopRequest struct {
 	// Purpose is the reason for the stop, and selects the checks that apply.
-	Purpose admission.Purpose
+	Purpose precondition.Purpose
 	// Nodes are the ordinals (the numbers in the network) of the nodes to stop. Their transitions name the pods to
 	// delete.
 	Nodes roster.Ordinals
@@ -46,7 +46,7 @@ func (r StopRequest) nodes() roster.Ordinals {
 	return all
 }
 
-// Stop stops the nodes that pass the safety checks of package admission. Its error lists the nodes that were refused:
+// Stop stops the nodes that pass the safety checks of package precondition. Its error lists the nodes that were refused:
 // see RefusalsIn.
 //
 // If the purpose requires the quorum check, Stop waits until the chain keeps its quorum without the nodes. Once it has
@@ -57,7 +57,7 @@ func (r StopRequest) nodes() roster.Ordinals {
 // or if IsHaltEnding reports true.
 func (g *Gate) Stop(ctx context.Context, request StopRequest) error {
 	refused, remaining := Refusals{}, request.nodes()
-	if !admission.QuorumWaivers.IsRequiredFor(request.Purpose) {
+	if !precondition.QuorumWaivers.IsRequiredFor(request.Purpose) {
 		return cmp.Or(g.stopAdmitted(ctx, request, remaining, refused), refused.Err())
 	}
 	for len(remaining) > 0 {
@@ -99,7 +99,7 @@ func (g *Gate) stopAdmitted(ctx context.Context, request StopRequest, nodes rost
 		return err
 	}
 	stopper := deleter{gate: g, nodeStates: nodeStates, purpose: request.Purpose, recheck: haltRecheckOf(request)}
-	if !request.QuorumCheckedAt.IsZero() && !control.Disabled("outdated-restart") {
+	if !request.QuorumCheckedAt.IsZero() && !guardswitch.DisabledByTest("outdated-restart") {
 		stopper.deadline = request.QuorumCheckedAt.Add(MaxCheckAge + g.deadlineExtension)
 	}
 	switch {
@@ -114,7 +114,7 @@ func (g *Gate) stopAdmitted(ctx context.Context, request StopRequest, nodes rost
 	}
 	// If the checks have expired because the API server was slow, allow more time from now on, because otherwise a
 	// cluster that is always this slow would prevent every restart.
-	if errors.Is(err, workload.ErrChecksExpired) && !errors.Is(err, errResumed) {
+	if errors.Is(err, workload.ErrChecksExpired) && !errors.Is(err, errChainResuming) {
 		g.deadlineExtension += MaxCheckAge
 	}
 	return err
@@ -125,10 +125,10 @@ func (g *Gate) nodeStatesFor(ctx context.Context, request StopRequest) (*workloa
 	switch {
 	case request.NodeStates != nil:
 		return request.NodeStates, nil
-	case request.Purpose == admission.Restart && g.mayReuseLastCensus():
+	case request.Purpose == precondition.Restart && g.canReuseLastCensus():
 		// Outdated data is safe here: the deletion rereads the StatefulSet, and names the pod's UID.
 		return g.LastCensus.NodeStates, nil
-	case request.Purpose == admission.Move: // in a move between clusters, the old cluster's StatefulSet needs no change
+	case request.Purpose == precondition.Move: // in a move between clusters, the old cluster's StatefulSet needs no change
 		return g.session.Workload.List(ctx)
 	}
 	return g.PauseRollouts(ctx)

@@ -16,7 +16,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
-	"github.com/rollcall-dev/rollcall/internal/step/admission"
+	"github.com/rollcall-dev/rollcall/internal/step/precondition"
 	"github.com/rollcall-dev/rollcall/steps/internal/steptest"
 )
 
@@ -43,7 +43,7 @@ func TestTheQuorumIsCheckedForABatchAsAWhole(t *testing.T) {
 				f.Validators[o].Signs = steptest.NeverSigns
 			}
 			nodes, began := replacing(f, 0, 1), time.Now()
-			err := gateOn(t, f).Stop(t.Context(), StopRequest{Purpose: admission.Rollback, Nodes: nodes})
+			err := gateOn(t, f).Stop(t.Context(), StopRequest{Purpose: precondition.Rollback, Nodes: nodes})
 			require.Equal(t, c.kept, RefusalsIn(err).Nodes(), err)
 			require.Len(t, f.DeletedPods, 2-len(c.kept))
 			require.Less(t, time.Since(began), time.Second)
@@ -64,7 +64,7 @@ func TestNoPodStartsWithAForeignKey(t *testing.T) {
 		},
 	}
 	for name, put := range keys {
-		for _, purpose := range admission.Purposes {
+		for _, purpose := range precondition.Purposes {
 			steptest.Run(t, string(purpose)+" with "+name, func(t *testing.T, f *steptest.Fake) {
 				nodes := replacing(f, 3, 4)
 				f.Validators[3].Crash()
@@ -111,7 +111,7 @@ func TestOnlyAServingPodNeedsAQuorumWithoutIt(t *testing.T) {
 			if !ready {
 				f.Validators[0].MakeUnready()
 			}
-			err := gateOn(t, f).Stop(t.Context(), StopRequest{Purpose: admission.KeyChange, Nodes: roster.Ordinals{0}})
+			err := gateOn(t, f).Stop(t.Context(), StopRequest{Purpose: precondition.KeyChange, Nodes: roster.Ordinals{0}})
 			require.Equal(t, ready, fault.HasCode(err, fault.Refused), "%v", err)
 			require.Equal(t, ready, len(f.DeletedPods) == 0)
 		})
@@ -128,7 +128,7 @@ func TestNoPodIsDeletedWithoutARecord(t *testing.T) {
 	steptest.Run(t, "no transition", func(t *testing.T, f *steptest.Fake) {
 		g := gateOn(t, f)
 		orders := []PodDeletion{{Pod: f.Validators[0].Pod, Revision: steptest.Revision}}
-		require.ErrorContains(t, g.Stop(t.Context(), StopRequest{Purpose: admission.Reconnect, Deletions: orders}), "no transition")
+		require.ErrorContains(t, g.Stop(t.Context(), StopRequest{Purpose: precondition.Reconnect, Deletions: orders}), "no transition")
 		require.Empty(t, f.DeletedPods)
 	})
 }

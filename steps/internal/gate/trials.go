@@ -10,8 +10,8 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/transition"
 )
@@ -40,7 +40,7 @@ func (vf *Verifier) ObserveSignatures(
 		validator, pod, restart := observed.Get(ordinal), observed.NodeStates.ByOrdinal[ordinal].Pod, pendingRestart(ordinal)
 		inSet := validator != nil && validator.SetEntry != nil
 		signsFromNewPod := inSet && pod != nil && (restart == nil || string(pod.UID) != restart.Pod)
-		if !signsFromNewPod || control.Disabled("restart-proof") {
+		if !signsFromNewPod || guardswitch.DisabledByTest("restart-proof") {
 			delete(vf.trials, ordinal)
 			continue
 		}

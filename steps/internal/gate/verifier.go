@@ -14,8 +14,8 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
@@ -43,7 +43,7 @@ type Verifier struct {
 }
 
 // NewVerifier returns a Verifier without any observations.
-func NewVerifier(s *step.Session, timeouts readiness.Patience) *Verifier {
+func NewVerifier(s *step.Session, timeouts readiness.Timeouts) *Verifier {
 	return &Verifier{
 		RequiredBlocks: census.RequiredSignedBlocks(s.Network), session: s, validatorWatcher: readiness.NewWatcher(s, timeouts),
 		followerWatcher: readiness.NewWatcher(s, timeouts),
@@ -112,7 +112,7 @@ func (vf *Verifier) UnmetRequirement(observed *census.Census, ordinal int, oldPo
 		return vf.unmetOutsideSet(validator, height)
 	}
 	if signed := observed.SigningStreakAbove(validator.Identity.Address, max(height, vf.readyAtHeight[string(pod.UID)])); signed < vf.RequiredBlocks &&
-		!control.Disabled("restart-proof") {
+		!guardswitch.DisabledByTest("restart-proof") {
 		return vf.withCause(ordinal, fmt.Sprintf("to sign %s (%d so far)%s",
 			observed.DescribeStreak(vf.RequiredBlocks), signed, observed.WaitEstimateSuffix(vf.RequiredBlocks-signed)))
 	}

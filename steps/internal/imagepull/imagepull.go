@@ -76,7 +76,7 @@ func Pull(
 	if session.Common.DryRun {
 		scope = AlwaysPulled
 	}
-	p := &puller{session: session, units: nodeStates, timeout: timeout, startedKeys: map[string]bool{}}
+	p := &puller{session: session, nodeStates: nodeStates, timeout: timeout, startedKeys: map[string]bool{}}
 	if err := p.pullAndWait(ctx, restarts, scope); err != nil || p.Failure != nil {
 		return p.Result, err
 	}

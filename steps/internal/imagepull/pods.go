@@ -39,7 +39,7 @@ const (
 // node, only to make the kubelet pull the images of the chain node's next pod.
 type puller struct {
 	session     *step.Session
-	units       *workload.NodeStates
+	nodeStates  *workload.NodeStates
 	timeout     time.Duration
 	startedKeys map[string]bool // the results of requiredImages.key for which a helper pod was started
 	Result
@@ -88,12 +88,12 @@ func (p *puller) pullAndWait(ctx context.Context, restarts []restartcheck.Restar
 // startHelperPods creates one pod for each Kubernetes node, list of images and set of credentials.
 func (p *puller) startHelperPods(ctx context.Context, restarts []restartcheck.Restart, scope Scope) (started []*helperPull, _ error) {
 	for _, restart := range restarts {
-		nodeState := p.units.ByOrdinal[restart.Ordinal]
+		nodeState := p.nodeStates.ByOrdinal[restart.Ordinal]
 		if nodeState.Pod == nil || nodeState.Pod.DeletionTimestamp != nil ||
 			nodeState.Pod.Spec.NodeName == "" || p.session.Layout.LacksPodTemplate(restart.Ordinal) {
 			continue
 		}
-		required, err := findRequiredImages(ctx, p.session.RestartChecker(p.units), restart, scope)
+		required, err := findRequiredImages(ctx, p.session.RestartChecker(p.nodeStates), restart, scope)
 		if err != nil {
 			return started, err
 		}
@@ -119,7 +119,7 @@ func (p *puller) createHelperPod(ctx context.Context, required requiredImages) (
 	if err != nil {
 		return nil, err
 	}
-	pod := pullpod.New(p.units.ByOrdinal[required.ordinal].Pod, required.nextSpec, required.images())
+	pod := pullpod.New(p.nodeStates.ByOrdinal[required.ordinal].Pod, required.nextSpec, required.images())
 	settings.ApplyToPullPod(pod)
 	options := metav1.CreateOptions{FieldManager: fieldmanager.RollcallName}
 	created, err := p.podClient(required.ordinal).Create(ctx, pod, options)
@@ -127,7 +127,7 @@ func (p *puller) createHelperPod(ctx context.Context, required requiredImages) (
 	// dry run keeps the pod, because a dry run does not hold the network's lock, and the pod might belong to an active
 	// run.
 	if apierrors.IsAlreadyExists(err) && !p.session.Common.DryRun {
-		deleteHelperPods(ctx, p.session, p.units, roster.Ordinals{required.ordinal})
+		deleteHelperPods(ctx, p.session, p.nodeStates, roster.Ordinals{required.ordinal})
 		return p.podClient(required.ordinal).Create(ctx, pod, options)
 	}
 	return created, err
@@ -205,7 +205,7 @@ func (p *puller) poll(ctx context.Context, pull *helperPull, age time.Duration) 
 		return true, nil
 	case pod.Status.Phase == corev1.PodFailed, len(pod.Status.ContainerStatuses) == 0 && age > kubeletReportTimeout:
 		p.warn(remedy.New("pod %s has not pulled the images on Kubernetes node %s: %s",
-			pull.name, p.units.ByOrdinal[pull.ordinal].Pod.Spec.NodeName, cmp.Or(pod.Status.Reason, "the kubelet has not started it")))
+			pull.name, p.nodeStates.ByOrdinal[pull.ordinal].Pod.Spec.NodeName, cmp.Or(pod.Status.Reason, "the kubelet has not started it")))
 		return true, nil
 	case diagnosis.Text == "":
 		return false, nil

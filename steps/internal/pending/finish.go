@@ -14,8 +14,8 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -38,12 +38,12 @@ type Finishers map[v1alpha1.TransitionKind]Finisher
 // Finish completes or reverts the transitions that earlier runs have left. It skips the transitions that this run's
 // own steps continue. It returns an error if a remaining transition blocks this run. If Finish had to roll a restart
 // back, revertErr says why that restart failed.
-func (f Finishers) Finish(ctx context.Context, session *step.Session, timeouts readiness.Patience) (revertErr, err error) {
+func (f Finishers) Finish(ctx context.Context, session *step.Session, timeouts readiness.Timeouts) (revertErr, err error) {
 	rule := ruleOf(session.Common.Operation)
 	pending := slices.DeleteFunc(network.NodesInTransition(session.Network), func(ordinal int) bool {
 		return rule.takesOver(situationOf(session, nil, ordinal))
 	})
-	if len(pending) == 0 || control.Disabled("finish-transitions") {
+	if len(pending) == 0 || guardswitch.DisabledByTest("finish-transitions") {
 		return nil, nil
 	}
 	runner := restart.New(session, timeouts)
@@ -90,7 +90,7 @@ func CheckNoneStalled(ctx context.Context, session *step.Session) error {
 	if len(stalled) == 0 {
 		return nil
 	}
-	snapshot, err := gate.New(session, readiness.Patience{}).TakeCensus(ctx, stalled...)
+	snapshot, err := gate.New(session, readiness.Timeouts{}).TakeCensus(ctx, stalled...)
 	if err != nil && !fault.HasCode(err, fault.Transient) {
 		return err
 	}
@@ -126,12 +126,12 @@ func wasReverted(runner *restart.Runner, batch roster.Ordinals, err error) bool 
 // FinishAfterHalt waits for a block, and then finishes the restarts that stayed pending because the chain was halted.
 // Call it after a scale-up has restored the pods that the chain needs. The restarts are then urgent, because their
 // validators miss blocks as soon as the chain resumes.
-func (f Finishers) FinishAfterHalt(ctx context.Context, session *step.Session, timeouts readiness.Patience) error {
+func (f Finishers) FinishAfterHalt(ctx context.Context, session *step.Session, timeouts readiness.Timeouts) error {
 	hasOpenRestart := func(ordinal int) bool {
 		current := network.TransitionOf(session.Network, ordinal)
 		return current != nil && current.Stalled == "" && transition.TraitsOf(current).IsRestartOrRollback()
 	}
-	if !slices.ContainsFunc(session.DesiredNodes(), hasOpenRestart) || control.Disabled("finish-after-halt") {
+	if !slices.ContainsFunc(session.DesiredNodes(), hasOpenRestart) || guardswitch.DisabledByTest("finish-after-halt") {
 		return nil
 	}
 	limit := step.WaitLimit{Blocks: 1, MinDuration: timeouts.ReadyTimeout}

@@ -14,7 +14,7 @@ import (
 
 // Options are what every planner needs.
 type Options struct {
-	Timeouts  readiness.Patience
+	Timeouts  readiness.Timeouts
 	Finishers pending.Finishers
 }
 

@@ -48,7 +48,7 @@ func PrintAndRecord(ctx context.Context, session *step.Session, runPlan *plan.Pl
 	}
 	var checks []func() error
 	for _, change := range runPlan.Changes {
-		if pod := states.ByOrdinal[change.Ordinal].Pod; pod != nil && !runPlan.KeepsPods() {
+		if pod := states.ByOrdinal[change.Ordinal].Pod; pod != nil && !runPlan.UpgradesInPlace() {
 			checks = append(checks, func() error { return session.Workload.DryRunRestart(ctx, pod) })
 		}
 	}

@@ -17,7 +17,7 @@ import (
 // admission webhook rejects them.
 type missingPodTracker struct {
 	clients *kube.Clients
-	order   roster.Layout
+	layout  roster.Layout
 	pods    map[int]missingPod
 }
 
@@ -56,8 +56,8 @@ func (t *missingPodTracker) observe(ctx context.Context, states *workload.NodeSt
 func (t *missingPodTracker) rejectionError(missingBefore time.Time) *StuckError {
 	for _, o := range slices.Sorted(maps.Keys(t.pods)) {
 		if pod := t.pods[o]; pod.refusal.Text != "" && !pod.missingSince.After(missingBefore) {
-			details := remedy.Kubectl("describe %s", t.order.Workload(o).Path()).InNamespace(t.clients.Namespace).InCluster(t.order.Cluster(o))
-			err := fault.New(fault.TimedOut, "Kubernetes refuses to create the pod of %s", t.order.DisplayName(o)).
+			details := remedy.Kubectl("describe %s", t.layout.Workload(o).Path()).InNamespace(t.clients.Namespace).InCluster(t.layout.Cluster(o))
+			err := fault.New(fault.TimedOut, "Kubernetes refuses to create the pod of %s", t.layout.DisplayName(o)).
 				Because("%s", pod.refusal.Text).
 				WithAdvice("%s, and %s; for details: %s", workload.CreateFailureAdvice(pod.refusal.Text), remedy.RunCommandAgain, details)
 			return &StuckError{Ordinal: o, CreationRejected: true, err: err}

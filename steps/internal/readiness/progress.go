@@ -31,7 +31,7 @@ const (
 
 // activityLimit is how long CPU or disk activity counts as progress. It needs a limit, because a process in an endless
 // loop is just as active.
-func activityLimit(timeouts Patience) time.Duration { return max(time.Hour, 6*timeouts.ReadyTimeout) }
+func activityLimit(timeouts Timeouts) time.Duration { return max(time.Hour, 6*timeouts.ReadyTimeout) }
 
 // slowStart is what is known about the start of one pod.
 type slowStart struct {
@@ -90,13 +90,13 @@ func (s *slowStart) recordLog(pod *corev1.Pod, log string) {
 	if download := reports.Sync; download != nil && download.Phase == nodeapi.Downloading {
 		s.recordMeasurement(pod, "archive", fmt.Sprint(download.DownloadedBytes), download.Detail)
 	}
-	s.reportsActivity = reports.Work != nil
+	s.reportsActivity = reports.Startup != nil
 	switch {
 	case !s.reportsActivity:
 	case s.madeProgress || time.Now().Before(s.activityCountsUntil):
-		s.recordMeasurement(pod, "work", fmt.Sprint(reports.Work.BusySeconds), reports.Work.Phase)
+		s.recordMeasurement(pod, "work", fmt.Sprint(reports.Startup.BusySeconds), reports.Startup.Phase)
 	default:
-		s.phase = reports.Work.Phase + ", for so long that it no longer counts as progress (a longer readyTimeout allows more)"
+		s.phase = reports.Startup.Phase + ", for so long that it no longer counts as progress (a longer readyTimeout allows more)"
 	}
 }
 
@@ -184,7 +184,7 @@ func (w *Watcher) ReportsActivity(ordinal int) bool {
 // StartPhase returns what a slow start is doing, and how far it has come; empty if that is unknown.
 func (w *Watcher) StartPhase(ordinal int) string {
 	if start := w.slowStarts.pods[ordinal]; start != nil && start.phase != "" {
-		return "pod " + w.startErrors.order.PodName(ordinal) + ": " + start.phase
+		return "pod " + w.startErrors.layout.PodName(ordinal) + ": " + start.phase
 	}
 	return ""
 }

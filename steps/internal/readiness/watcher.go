@@ -43,17 +43,17 @@ func (t *startErrorTracker) stuckError(ordinal int, cause string) *StuckError {
 	advice, mustKeepPod := remedy.New("%s and %s", remedy.FixNode.WithText("fix the pod"), remedy.RunCommandAgain), true
 	switch {
 	case nodelog.LastMessage(cause, nodelog.BinaryTooNew).Kind != nodelog.Unrecognized:
-		advice = remedy.New("if its data predates an upgrade, run %s; otherwise %s", remedy.Resync(t.order.Name(ordinal)), advice)
+		advice = remedy.New("if its data predates an upgrade, run %s; otherwise %s", remedy.Resync(t.layout.Name(ordinal)), advice)
 	case nodelog.LastMessage(cause, nodelog.UpgradeNeeded).Kind != nodelog.Unrecognized:
 		advice = remedy.New("its node has reached an upgrade, so run %s", remedy.UpgradeTo("IMAGE"))
 	case nodelog.DataUnreadable(cause) && !t.outdated.Has(ordinal):
-		advice = remedy.New("if its chain data is damaged, run %s; otherwise %s", remedy.Resync(t.order.Name(ordinal)), advice)
+		advice = remedy.New("if its chain data is damaged, run %s; otherwise %s", remedy.Resync(t.layout.Name(ordinal)), advice)
 	case t.outdated.Has(ordinal): // the StatefulSet's partition would recreate the pod with the same failing revision
-		advice = remedy.New("the pod lacks its current template; deploy it with %s, and %s", remedy.Roll(t.order.Name(ordinal)), remedy.RunCommandAgain)
+		advice = remedy.New("the pod lacks its current template; deploy it with %s, and %s", remedy.Roll(t.layout.Name(ordinal)), remedy.RunCommandAgain)
 	default:
 		mustKeepPod = false
 	}
-	err := fault.New(fault.TimedOut, "%s failed to start", t.order.DisplayName(ordinal)).Because("%s", cause).
+	err := fault.New(fault.TimedOut, "%s failed to start", t.layout.DisplayName(ordinal)).Because("%s", cause).
 		WithAdvice("%s; for details: %s", advice, details)
 	return &StuckError{Ordinal: ordinal, MustKeepPod: mustKeepPod, err: err}
 }
@@ -69,7 +69,7 @@ const crashWindow = time.Minute
 // startErrorTracker tracks the errors that keep pods from starting.
 type startErrorTracker struct {
 	tolerance time.Duration // how long a permanent error is tolerated
-	order     roster.Layout
+	layout    roster.Layout
 	// diagnoseCreation returns why a pod's containers have not been created.
 	diagnoseCreation func(context.Context, *corev1.Pod) workload.Diagnosis
 	pods             map[int]*startError
@@ -88,9 +88,9 @@ type startError struct {
 }
 
 func newStartErrors(
-	tolerance time.Duration, order roster.Layout, diagnoseCreation func(context.Context, *corev1.Pod) workload.Diagnosis,
+	tolerance time.Duration, layout roster.Layout, diagnoseCreation func(context.Context, *corev1.Pod) workload.Diagnosis,
 ) *startErrorTracker {
-	return &startErrorTracker{tolerance: tolerance, order: order, diagnoseCreation: diagnoseCreation, pods: map[int]*startError{},
+	return &startErrorTracker{tolerance: tolerance, layout: layout, diagnoseCreation: diagnoseCreation, pods: map[int]*startError{},
 		failures: map[int]workload.Failure{}}
 }
 
@@ -138,14 +138,14 @@ type Watcher struct {
 const normalStartTime = 30 * time.Second
 
 // NewWatcher returns a watcher for pods of the session's network.
-func NewWatcher(session *step.Session, timeouts Patience) *Watcher {
+func NewWatcher(session *step.Session, timeouts Timeouts) *Watcher {
 	diagnoseCreation := func(ctx context.Context, pod *corev1.Pod) workload.Diagnosis {
 		return workload.DiagnoseFromEvents(ctx, session.Clients, pod)
 	}
 	return &Watcher{
 		startErrors: newStartErrors(timeouts.TroubleAfter, session.Layout, diagnoseCreation),
 		explainer:   &workload.Explainer{Clients: session.Clients, FirstReadDelay: normalStartTime},
-		missingPods: missingPodTracker{clients: session.Clients, order: session.Layout},
+		missingPods: missingPodTracker{clients: session.Clients, layout: session.Layout},
 		slowStarts: slowStartTracker{session: session, normalStartTime: min(normalStartTime, timeouts.ReadyTimeout/4),
 			activityLimit: activityLimit(timeouts), pods: map[int]*slowStart{}},
 	}

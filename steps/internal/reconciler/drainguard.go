@@ -13,7 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/internal/step/admission"
+	"github.com/rollcall-dev/rollcall/internal/step/precondition"
 )
 
 // This file implements the drain guard, which keeps Kubernetes node drains from halting the chain. It closes the
@@ -26,13 +26,13 @@ func GuardedClusters(n *v1alpha1.ValidatorNetwork) (clusters []pdb.Cluster) {
 	if n == nil || n.Spec.Clusters == nil {
 		return nil
 	}
-	order := roster.LayoutOf(n)
-	if !order.IsMultiCluster() {
+	layout := roster.LayoutOf(n)
+	if !layout.IsMultiCluster() {
 		return nil
 	}
-	nodesByCluster := order.GroupByCluster(slices.DeleteFunc(slices.Clone(order.NamedNodes()), order.MayBeUnreachable))
+	nodesByCluster := layout.GroupByCluster(slices.DeleteFunc(slices.Clone(layout.NamedNodes()), layout.ToleratesUnreachableCluster))
 	for _, name := range slices.Sorted(slices.Values(n.Spec.Clusters.Names)) {
-		hasSharedStatefulSet := !order.HasNamedValidators() && order.Cluster(0) == name
+		hasSharedStatefulSet := !layout.HasNamedValidators() && layout.Cluster(0) == name
 		clusters = append(clusters, pdb.Cluster{Name: name, HasNoValidators: !hasSharedStatefulSet && len(nodesByCluster[name]) == 0})
 	}
 	return clusters
@@ -76,7 +76,7 @@ func doubleSignRiskOfDrain(ctx context.Context, s *step.Session, workloads *work
 		if workloads.ByOrdinal[ordinal].Pod == nil || !keyReturned && !plan.IsAwaitingKey(s.Network, ordinal) {
 			continue
 		}
-		if err := admission.CheckNoSecondSigner(ctx, s, ordinal); fault.HasCode(err, fault.Refused) {
+		if err := precondition.CheckNoSecondSigner(ctx, s, ordinal); fault.HasCode(err, fault.Refused) {
 			return fault.Describe(err).Summary
 		} else if err != nil {
 			return "the key of " + s.Layout.DisplayName(ordinal) + " cannot be checked"

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/state/lock"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -42,7 +42,7 @@ func isLockAbandoned(s *step.Session, n *v1alpha1.ValidatorNetwork, state lock.H
 	op := n.Status.LastOperation
 	// After a forced unlock or a failed write, only the status names a holder.
 	hasHolder := state.Info.IsHeld || n.Status.LockHolder != ""
-	return hasHolder && (op == nil || op.Phase != v1alpha1.OperationRunning) && !control.Disabled("release-ended-run")
+	return hasHolder && (op == nil || op.Phase != v1alpha1.OperationRunning) && !guardswitch.DisabledByTest("release-ended-run")
 }
 
 // releaseAbandoned acquires and releases the lock, and returns its state afterwards. A holder that

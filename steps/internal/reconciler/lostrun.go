@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
-	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/runs"
 	"github.com/rollcall-dev/rollcall/internal/state/lock"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -20,7 +20,7 @@ import (
 
 // hasStoppedRenewing reports whether the lock holder's run still exists, but seems to have stopped renewing the lock.
 func hasStoppedRenewing(s *step.Session, state lock.HolderState) bool {
-	return state.IsRenewalOverdue(s.Now()) && !control.Disabled("expire-silent-run")
+	return state.IsRenewalOverdue(s.Now()) && !guardswitch.DisabledByTest("expire-silent-run")
 }
 
 // releaseExpired frees the lock unless its holder renews it within the TTL, and returns its state afterwards.

@@ -124,13 +124,13 @@ func detectDrift(ctx context.Context, s *step.Session, opts Options) (outcome Ou
 	if err := checkReturnedKeys(ctx, s, whileNoRun); err != nil {
 		return outcome, err
 	}
-	order, err := s.Workload.Layout(ctx)
+	layout, err := s.Workload.Layout(ctx)
 	if err != nil {
 		return outcome, err
 	}
 	// The error is ignored, because a network that lists too few validators is reported as drift.
-	desired, _ := order.ValidatorsForCount(int(network.TargetCount(s.Network, network.CountInputs{})))
-	s.Layout, s.DesiredValidators = order, desired
+	desired, _ := layout.ValidatorsForCount(int(network.TargetCount(s.Network, network.CountInputs{})))
+	s.Layout, s.DesiredValidators = layout, desired
 	// Pending transactions are resolved first, so that the snapshot shows their effects. A run that has started in the
 	// meantime is detected below.
 	if err := staking.RemoveSettledTxs(ctx, s); err != nil && !fault.HasCode(err, fault.LockLost) {

@@ -110,7 +110,7 @@ func recordUnreachable(ctx context.Context, s *step.Session, cause error, secret
 	message, changed := step.ErrorLine(cause), false
 	n, err := s.Store.UpdateStatus(ctx, max(s.Network.Status.Token, s.Network.Spec.Token), func(n *v1alpha1.ValidatorNetwork) bool {
 		retryExpired := network.GiveUpRetry(n, s.Now())
-		keysChanged := network.RecordSecretKeys(n, secretKeys)
+		keysChanged := network.RecordKeyMismatches(n, secretKeys)
 		stalledChanged := network.SetKeyMismatch(n, census.RecordedKeyFindings(n, chainHalted))
 		changed = network.RecordUnreachable(n, message)
 		return changed || retryExpired || keysChanged || stalledChanged

@@ -78,14 +78,14 @@ func recordReturnedKeys(ctx context.Context, s *step.Session, message string) er
 // stopFormerWorkload scales down the StatefulSet that would load a returned key, unless the chain may depend on its
 // pod.
 func stopFormerWorkload(ctx context.Context, s *step.Session, keyCopy keycopy.Copy) error {
-	n, order := s.Network, roster.LayoutOf(s.Network)
+	n, layout := s.Network, roster.LayoutOf(s.Network)
 	if !isInFormerLocation(n, keyCopy) {
 		return nil
 	}
-	if !order.HasNamedValidators() || !order.HasOwnStatefulSet(keyCopy.Ordinal) {
+	if !layout.HasNamedValidators() || !layout.HasOwnStatefulSet(keyCopy.Ordinal) {
 		return errors.New("the validator has no StatefulSet of its own")
 	}
-	clients, name := s.Clients.ForCluster(keyCopy.Cluster), order.StatefulSetName(keyCopy.Ordinal)
+	clients, name := s.Clients.ForCluster(keyCopy.Cluster), layout.StatefulSetName(keyCopy.Ordinal)
 	set, err := clients.Kube.AppsV1().StatefulSets(clients.Namespace).Get(ctx, name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
 		return nil
@@ -107,7 +107,7 @@ func stopFormerWorkload(ctx context.Context, s *step.Session, keyCopy keycopy.Co
 	}
 	s.RecordEvent(ctx, network.EventWarning, v1alpha1.EventSourceStopped,
 		fmt.Sprintf("StatefulSet %s%s was scaled to zero, because the key of %s has returned to it",
-			name, kube.ClusterSuffix(keyCopy.Cluster), order.DisplayName(keyCopy.Ordinal)))
+			name, kube.ClusterSuffix(keyCopy.Cluster), layout.DisplayName(keyCopy.Ordinal)))
 	return nil
 }
 
@@ -128,15 +128,15 @@ func confirmStopStillNeeded(ctx context.Context, s *step.Session, keyCopy keycop
 	if !isInFormerLocation(n, keyCopy) {
 		return errors.New("a handover has just requested the key there")
 	}
-	order := roster.LayoutOf(n)
-	if order.Cluster(keyCopy.Ordinal) == keyCopy.Cluster {
+	layout := roster.LayoutOf(n)
+	if layout.Cluster(keyCopy.Ordinal) == keyCopy.Cluster {
 		return nil
 	}
 	// If the validator is stopped in its assigned cluster, a user may have moved it manually. The copy is then the only
 	// signer, and must keep running.
-	assignedSet, err := workload.StatefulSetOf(ctx, s.Clients, order, keyCopy.Ordinal)
+	assignedSet, err := workload.StatefulSetOf(ctx, s.Clients, layout, keyCopy.Ordinal)
 	if err == nil && workload.Replicas(assignedSet) == 0 {
-		return fmt.Errorf("the validator is stopped in cluster %s", order.Cluster(keyCopy.Ordinal))
+		return fmt.Errorf("the validator is stopped in cluster %s", layout.Cluster(keyCopy.Ordinal))
 	}
 	return err
 }

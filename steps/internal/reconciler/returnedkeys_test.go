@@ -32,7 +32,7 @@ func requireStopped(t *testing.T, want bool, in *fake.Clientset) {
 	set, err := in.AppsV1().StatefulSets("test").Get(t.Context(), "alice", metav1.GetOptions{})
 	require.NoError(t, err)
 	require.Equal(t, want, workload.Replicas(set) == 0, "stopped")
-	require.Equal(t, want, workload.HasFence(set), "fenced")
+	require.Equal(t, want, workload.HasKeyMovedGate(set), "fenced")
 }
 
 func readyAfterHealthyCensus(s *step.Session) bool {

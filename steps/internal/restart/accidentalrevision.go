@@ -5,14 +5,14 @@ import (
 	"errors"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
-	"github.com/rollcall-dev/rollcall/internal/step/admission"
+	"github.com/rollcall-dev/rollcall/internal/step/precondition"
 	"github.com/rollcall-dev/rollcall/internal/transition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
@@ -40,7 +40,7 @@ func (r *Runner) HasAccidentalRevision(ordinal int, nodeState workload.NodeState
 	changed := nodeState.Pod != nil && nodeState.PodRevision != record.FromRevision && fromTemplate
 	mayRollBack := !record.NoRollback && rollout.UpgradeThatOutdates(r.session.Network, record.FromRevision, "") == nil
 	return keepsRevision && changed && mayRollBack &&
-		!control.Disabled("stray-revision")
+		!guardswitch.DisabledByTest("stray-revision")
 }
 
 // RestoreRevision replaces a pod that got an accidental revision, and does not sign, with a pod of the previous
@@ -55,7 +55,7 @@ func (r *Runner) RestoreRevision(ctx context.Context, ordinal int) error {
 	revision, err := r.restoreTemplate(ctx, nodeStates, ordinal, r.PendingTransition(ordinal).FromRevision)
 	if err == nil && nodeState.Pod != nil {
 		replacement := gate.PodDeletion{Ordinal: ordinal, Pod: nodeState.Pod, Revision: revision}
-		err = r.Stop(ctx, gate.StopRequest{Purpose: admission.Rollback, Deletions: []gate.PodDeletion{replacement}, NodeStates: nodeStates})
+		err = r.Stop(ctx, gate.StopRequest{Purpose: precondition.Rollback, Deletions: []gate.PodDeletion{replacement}, NodeStates: nodeStates})
 	}
 	if err != nil {
 		return err

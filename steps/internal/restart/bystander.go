@@ -8,7 +8,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
-	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -25,7 +25,7 @@ import (
 // that the bystander is verified or rolled back before it is jailed. It returns those bystanders.
 func (r *Runner) RecordBystanders(ctx context.Context, snapshot *census.Census, batch roster.Ordinals) (roster.Ordinals, error) {
 	trial := r.findTrialTransition(batch)
-	if trial == nil || control.Disabled("extend-trial") {
+	if trial == nil || guardswitch.DisabledByTest("extend-trial") {
 		return nil, nil
 	}
 	trialStart := snapshot.TakenAt.Add(-time.Duration(snapshot.Height-trial.Height+1) * snapshot.BlockInterval)
@@ -64,11 +64,11 @@ func (r *Runner) findTrialTransition(batch roster.Ordinals) *v1alpha1.Transition
 	return nil
 }
 
-// mayTemplateHaveHaltedChain reports whether the new template may be why the chain has halted. The template is always
+// isTemplateSuspectedOfHalt reports whether the new template may be why the chain has halted. The template is always
 // suspected if it has reached bystanders. Otherwise it is suspected if the batch's nodes run, no upgrade was missed,
 // and the validators that are down have too little power to explain the halt. For a batch of one node, two further
 // conditions apply: that node has not signed from its new pod, and the diagnosis finds no other cause.
-func (r *Runner) mayTemplateHaveHaltedChain(ctx context.Context, batch roster.Ordinals) (bool, error) {
+func (r *Runner) isTemplateSuspectedOfHalt(ctx context.Context, batch roster.Ordinals) (bool, error) {
 	if r.findTrialTransition(batch) == nil {
 		return false, nil
 	}

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
-	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
@@ -19,7 +19,7 @@ import (
 // down could not halt the chain by themselves. If the chain is halted, the restarts are then the only cause. A pod that
 // is merely not ready does not count as down, because a readiness probe may depend on blocks or peers.
 func (r *Runner) isOnlyCauseOfHalt(nodeStates *workload.NodeStates, restarted roster.Ordinals) bool {
-	if !slices.ContainsFunc(restarted, r.IsChainPauseAccepted) || control.Disabled("pause-rollback") {
+	if !slices.ContainsFunc(restarted, r.IsChainPauseAccepted) || guardswitch.DisabledByTest("pause-rollback") {
 		return false
 	}
 	var totalPower, downPower int64

@@ -39,7 +39,7 @@ type ProofOptions struct {
 
 // PollState is the state of the unproven validators at one poll.
 type PollState struct {
-	Pulse           *step.BlockMonitor // tracks whether the chain produces blocks
+	BlockMonitor    *step.BlockMonitor // tracks whether the chain produces blocks
 	PodErrors       string             // why their pods do not run; empty if no cause is known
 	AnyPodStarting  bool               // at least one pod shows no error
 	MakesProgress   bool               // a node makes progress, or is being reconnected
@@ -216,7 +216,7 @@ func (p *prover) checkSignatures(ctx context.Context, snapshot *census.Census) (
 		if failure := p.CheckNoUpgradeMissed(ctx, snapshot, ordinal); failure != nil {
 			return step.Failed(failure), nil
 		}
-		if err := p.setLateDeadline(ctx, snapshot, validator, record); err != nil {
+		if err := p.setMissingJailDeadline(ctx, snapshot, validator, record); err != nil {
 			return step.PollResult{}, err
 		}
 		waitingFor = append(waitingFor, snapshot.DisplayName(ordinal)+" "+nodeOutcome.WaitingFor)
@@ -271,7 +271,7 @@ func (r *Runner) checkWaitingCanHelp(snapshot *census.Census, validator *census.
 	}
 	displayName, replaced := snapshot.DisplayName(validator.Ordinal), validator.Pod != nil && string(validator.Pod.UID) != record.Pod
 	switch {
-	case replaced && record.ToKey != "" && validator.Node != nil && !validator.Node.MayUseKey(record.ToKey):
+	case replaced && record.ToKey != "" && validator.Node != nil && !validator.Node.MightUseKey(record.ToKey):
 		return fault.New(fault.TimedOut, "the new pod of %s runs with consensus key %s instead of %s", displayName, validator.Node.Address, record.ToKey)
 	case transition.TestsNewRevision(record) && record.JailHeight > 0 && validator.StakingRecord.Status == chain.Jailed:
 		return fault.New(fault.TimedOut, "the chain has jailed %s", displayName)
@@ -371,7 +371,7 @@ func (p *prover) checkWaitOnHaltedChain(ctx context.Context, blockMonitor *step.
 	podErrors := p.describePodErrors()
 	if p.options.Abort != nil {
 		starting := slices.ContainsFunc(p.unprovenNodes, func(o int) bool { return p.PodProblem(o) == "" })
-		return p.options.Abort(ctx, PollState{Pulse: blockMonitor, PodErrors: podErrors, AnyPodStarting: starting, MakesProgress: p.makesProgress,
+		return p.options.Abort(ctx, PollState{BlockMonitor: blockMonitor, PodErrors: podErrors, AnyPodStarting: starting, MakesProgress: p.makesProgress,
 			NoBlocksVisible: p.noBlocksVisible})
 	}
 	switch {

@@ -17,15 +17,15 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census/mesh"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/internal/step/admission"
+	"github.com/rollcall-dev/rollcall/internal/step/precondition"
 	"github.com/rollcall-dev/rollcall/internal/transition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
@@ -95,11 +95,11 @@ func (r *Runner) Reconnect(
 	groups := slices.DeleteFunc(r.findCutOffGroups(peers, halted), func(group roster.Ordinals) bool {
 		return !halted && slices.ContainsFunc(group, r.isSigning)
 	})
-	if r.awaitsLastSentry(peers, restarted) {
+	if r.awaitsOnlySentry(peers, restarted) {
 		groups = nil
 	}
 	redials.recordCutOff(nodeStates, peers, slices.Concat(groups...))
-	if len(groups) == 0 || control.Disabled("reconnect") {
+	if len(groups) == 0 || guardswitch.DisabledByTest("reconnect") {
 		return ""
 	}
 	// A crashing node may be the only link between the groups. Once that node is fixed, a redial on one side of the
@@ -107,7 +107,7 @@ func (r *Runner) Reconnect(
 	if halted && len(groups) > 1 && hasFailingNode(pods, peers) {
 		groups = groups[:len(groups)-1]
 	}
-	chosen, group, note := r.chooseRedial(ctx, nodeStates, peers, groups, r.mayRedial(nodeStates, restarted, halted))
+	chosen, group, note := r.chooseRedial(ctx, nodeStates, peers, groups, r.redialFilter(nodeStates, restarted, halted))
 	redials.inProgress = group != nil
 	if !redials.inProgress {
 		return note
@@ -142,9 +142,9 @@ func hasFailingNode(pods map[int]*corev1.Pod, peers mesh.Mesh) bool {
 	return false
 }
 
-// awaitsLastSentry reports whether a restarted sentry does not respond yet, and is the only connection of some
+// awaitsOnlySentry reports whether a restarted sentry does not respond yet, and is the only connection of some
 // validators to the chain. A redial cannot help those validators, because they have no peer to dial.
-func (r *Runner) awaitsLastSentry(peers mesh.Mesh, restarted roster.Ordinals) bool {
+func (r *Runner) awaitsOnlySentry(peers mesh.Mesh, restarted roster.Ordinals) bool {
 	return slices.ContainsFunc(restarted, func(o int) bool {
 		_, responds := peers[o]
 		record := r.PendingTransition(o)
@@ -152,10 +152,10 @@ func (r *Runner) awaitsLastSentry(peers mesh.Mesh, restarted roster.Ordinals) bo
 	})
 }
 
-// mayRedial returns a predicate for the nodes that Reconnect is allowed to restart. If a restart with an untested pod
+// redialFilter returns a predicate for the nodes that Reconnect is allowed to restart. If a restart with an untested pod
 // template has halted the chain, only the restarted nodes qualify, because that template must be rolled back before any
 // other validator restarts.
-func (r *Runner) mayRedial(nodeStates *workload.NodeStates, restarted roster.Ordinals, halted bool) func(ordinal int) bool {
+func (r *Runner) redialFilter(nodeStates *workload.NodeStates, restarted roster.Ordinals, halted bool) func(ordinal int) bool {
 	if r.isOnlyCauseOfHalt(nodeStates, restarted) && r.findTrialTransition(restarted) != nil {
 		return restarted.Has
 	}
@@ -275,8 +275,8 @@ func (r *Runner) checkRedialPossible(ctx context.Context, nodeStates *workload.N
 	case nodeStates.WouldSuspendPin(ordinal, nodeState.PodRevision):
 		return fault.New(fault.Refused, "its StatefulSet would meanwhile give the previous revision to every lost pod")
 	}
-	return admission.CheckAll(ctx, admission.Subject{
-		Session: r.session, Ordinal: ordinal, Purpose: admission.Reconnect, Action: admission.Replace, Units: nodeStates, Revision: nodeState.PodRevision,
+	return precondition.CheckAll(ctx, precondition.Subject{
+		Session: r.session, Ordinal: ordinal, Purpose: precondition.Reconnect, Action: precondition.Replace, NodeStates: nodeStates, Revision: nodeState.PodRevision,
 		PlannedTransition: cmp.Or(record, r.redialTransition(nodeState)),
 	})
 }
@@ -294,7 +294,7 @@ func (r *Runner) redialTransition(nodeState workload.NodeState) *v1alpha1.Transi
 // to vote.
 func redialRequest(nodeStates *workload.NodeStates, ordinal int, decidedAt time.Time) gate.StopRequest {
 	replacement := gate.PodDeletion{Ordinal: ordinal, Pod: nodeStates.ByOrdinal[ordinal].Pod, Revision: nodeStates.ByOrdinal[ordinal].PodRevision}
-	return gate.StopRequest{Purpose: admission.Reconnect, Deletions: []gate.PodDeletion{replacement}, NodeStates: nodeStates, QuorumCheckedAt: decidedAt}
+	return gate.StopRequest{Purpose: precondition.Reconnect, Deletions: []gate.PodDeletion{replacement}, NodeStates: nodeStates, QuorumCheckedAt: decidedAt}
 }
 
 // wasEditedDuringUpgrade reports whether a validator with an unfinished upgrade has a pod template that no working pod
@@ -327,7 +327,7 @@ func (r *Runner) redialFunc(nodeStates *workload.NodeStates, ordinal int, report
 func (r *Runner) redial(ctx context.Context, nodeStates *workload.NodeStates, ordinal int, decidedAt time.Time) (deleted bool, _ error) {
 	nodeState, thisNode := nodeStates.ByOrdinal[ordinal], roster.Ordinals{ordinal}
 	if !nodeState.CanCreateRevision(nodeState.PodRevision) {
-		updates := r.RolloutFacts(nodeStates).UpdatesToRollBack(ordinal, nodeState.PodRevision)
+		updates := r.RolloutPlanner(nodeStates).UpdatesToRollBack(ordinal, nodeState.PodRevision)
 		if err := r.ApplyWorkloadChanges(ctx, updates); err != nil {
 			return false, err
 		}

@@ -8,15 +8,15 @@ import (
 	"slices"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/internal/step/admission"
+	"github.com/rollcall-dev/rollcall/internal/step/precondition"
 	"github.com/rollcall-dev/rollcall/internal/transition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
@@ -53,7 +53,7 @@ func (r *Runner) replacePods(ctx context.Context, batch map[int]*v1alpha1.Transi
 		return nil, nil, err
 	}
 	r.session.Log.Info("restarting "+r.JoinNames(ordinals), "revision", batch[ordinals[0]].ToRevision)
-	request := gate.StopRequest{Purpose: admission.Restart, Nodes: ordinals, QuorumCheckedAt: r.LastCensus.TakenAt}
+	request := gate.StopRequest{Purpose: precondition.Restart, Nodes: ordinals, QuorumCheckedAt: r.LastCensus.TakenAt}
 	if halted {
 		request.IsHaltEnding = r.HaltEndDetector(r.LastCensus, ordinals)
 	}
@@ -115,7 +115,7 @@ func (r *Runner) verifyOrRollBackGroup(ctx context.Context, ordinals roster.Ordi
 		return cause
 	}
 	if errors.Is(cause, ErrInconclusive) {
-		if templateSuspected, err := r.mayTemplateHaveHaltedChain(ctx, unproven); err != nil {
+		if templateSuspected, err := r.isTemplateSuspectedOfHalt(ctx, unproven); err != nil {
 			return err
 		} else if !templateSuspected {
 			return r.stallIfStillCutOff(unproven, cause)
@@ -175,8 +175,8 @@ func (r *Runner) rollBackOrStall(ctx context.Context, unproven roster.Ordinals, 
 			failedWithNewRevision = append(failedWithNewRevision, ordinal)
 			if obstacle := r.rollbackObstacle(ctx, nodeStates, ordinal, record); obstacle != "" {
 				cause = fault.New(fault.TimedOut, "%w; %s", cause, obstacle)
-			} else if transition.CanRollBack(record) && r.RolloutFacts(nodeStates).MayRollBackTo(ordinal, record.FromRevision) &&
-				!control.Disabled("rollback") {
+			} else if transition.CanRollBack(record) && r.RolloutPlanner(nodeStates).MayRollBackTo(ordinal, record.FromRevision) &&
+				!guardswitch.DisabledByTest("rollback") {
 				toRollBack = append(toRollBack, ordinal)
 			}
 		}
@@ -258,7 +258,7 @@ func (r *Runner) RecordFailure(ctx context.Context, nodeStates *workload.NodeSta
 	}
 	var failedRevisions []string
 	for _, ordinal := range failedNodes {
-		failedRevisions = append(failedRevisions, r.RolloutFacts(nodeStates).RevisionsOfSameChange(ordinal, r.PendingTransition(ordinal).ToRevision)...)
+		failedRevisions = append(failedRevisions, r.RolloutPlanner(nodeStates).RevisionsOfSameChange(ordinal, r.PendingTransition(ordinal).ToRevision)...)
 	}
 	return r.UpdateStatus(ctx, func(vnet *v1alpha1.ValidatorNetwork) {
 		network.FailRollout(vnet, failedRevisions...)

@@ -21,7 +21,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/internal/step/admission"
+	"github.com/rollcall-dev/rollcall/internal/step/precondition"
 	"github.com/rollcall-dev/rollcall/internal/transition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
@@ -36,7 +36,7 @@ func (r *Runner) rollbackObstacle(ctx context.Context, nodeStates *workload.Node
 		return ""
 	}
 	if nodeState := nodeStates.ByOrdinal[ordinal]; nodeState.Controller != "" &&
-		len(r.RolloutFacts(nodeStates).UpdatesToRollBack(ordinal, record.FromRevision)) > 0 {
+		len(r.RolloutPlanner(nodeStates).UpdatesToRollBack(ordinal, record.FromRevision)) > 0 {
 		return "only " + nodeState.Controller + " can restore the pod template"
 	}
 	// An error of the check is ignored, because the rollback is still the validator's best chance.
@@ -75,7 +75,7 @@ const rollbackAttempts = 3
 func (r *Runner) RollBack(ctx context.Context, nodeStates *workload.NodeStates, ordinals roster.Ordinals, cause error) error {
 	names := r.JoinNames(ordinals)
 	for _, ordinal := range ordinals {
-		if upgrade := r.RolloutFacts(nodeStates).UpgradeBlockingRollback(ordinal, r.PendingTransition(ordinal).ToRevision); upgrade != nil {
+		if upgrade := r.RolloutPlanner(nodeStates).UpgradeBlockingRollback(ordinal, r.PendingTransition(ordinal).ToRevision); upgrade != nil {
 			return step.NeedsUser(ordinals, fault.New(fault.TimedOut, "%s cannot be rolled back, because the previous revision predates upgrade %q",
 				names, upgrade.Name).Wrap(cause).
 				WithAdvice("%s", r.predatesUpgradeAdvice(ordinal, upgrade.Height)))
@@ -248,7 +248,7 @@ func (r *Runner) RevertPods(ctx context.Context, ordinals roster.Ordinals) error
 			return err
 		}
 	}
-	err := r.Stop(ctx, gate.StopRequest{Purpose: admission.Rollback, Nodes: ordinals.Without(refused.Nodes())})
+	err := r.Stop(ctx, gate.StopRequest{Purpose: precondition.Rollback, Nodes: ordinals.Without(refused.Nodes())})
 	if err != nil && gate.RefusalsIn(err) == nil {
 		return err
 	}
@@ -259,6 +259,6 @@ func (r *Runner) RevertPods(ctx context.Context, ordinals roster.Ordinals) error
 // restoreTemplate makes a node's StatefulSet create pods of an earlier revision. It returns the name under which the
 // StatefulSet knows that revision now, which can differ from revision.
 func (r *Runner) restoreTemplate(ctx context.Context, nodeStates *workload.NodeStates, ordinal int, revision string) (string, error) {
-	templates, err := r.session.Workload.Apply(ctx, r.RolloutFacts(nodeStates).UpdatesToRollBack(ordinal, revision), r.session.WorkloadChange())
+	templates, err := r.session.Workload.Apply(ctx, r.RolloutPlanner(nodeStates).UpdatesToRollBack(ordinal, revision), r.session.WorkloadWriteAuth())
 	return cmp.Or(templates[ordinal], revision), err
 }

@@ -33,6 +33,6 @@ type Runner struct {
 }
 
 // New returns a Runner for new restarts. To finish the restarts of an earlier run instead, set its ResumesEarlierRun.
-func New(session *step.Session, timeouts readiness.Patience) *Runner {
+func New(session *step.Session, timeouts readiness.Timeouts) *Runner {
 	return &Runner{Gate: gate.New(session, timeouts), session: session, syncedPods: map[int]syncedPod{}}
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
-	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
@@ -22,7 +22,7 @@ func (p *prover) findStuckNode(ctx context.Context, nodeStates *workload.NodeSta
 		pod := nodeStates.ByOrdinal[o].Pod
 		stuck := pod != nil && slices.Contains(p.haltMonitor.suspectedStuckPods(), pod.UID)
 		if stuck && p.redials.counts[o] < MaxRedials && p.checkRedialPossible(ctx, nodeStates, o) == nil {
-			return o, !control.Disabled("stuck-round")
+			return o, !guardswitch.DisabledByTest("stuck-round")
 		}
 	}
 	return 0, false

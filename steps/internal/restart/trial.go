@@ -14,8 +14,8 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
@@ -41,7 +41,7 @@ const statusDelay = 5 * time.Second
 // covers spec.safety.trialSeconds, and the time in which a changed probe could fail.
 func SetTrialPeriod(ctx context.Context, session *step.Session, nodeStates *workload.NodeStates, ordinal int, record *v1alpha1.Transition, isFirst bool) error {
 	record.TrialSeconds = nodeStates.ByOrdinal[ordinal].MinReadySeconds
-	if !isFirst || control.Disabled("trial") {
+	if !isFirst || guardswitch.DisabledByTest("trial") {
 		return nil
 	}
 	record.TrialSeconds = max(record.TrialSeconds, session.Network.Spec.Safety.TrialSeconds)
@@ -107,7 +107,7 @@ func (r *Runner) RecheckTrials(ctx context.Context, snapshot *census.Census) err
 			continue
 		}
 		if record.FromRevision != record.ToRevision {
-			failed := r.RolloutFacts(snapshot.NodeStates).RevisionsOfSameChange(ordinal, record.ToRevision)
+			failed := r.RolloutPlanner(snapshot.NodeStates).RevisionsOfSameChange(ordinal, record.ToRevision)
 			if err := r.UpdateStatus(ctx, func(vnet *v1alpha1.ValidatorNetwork) { network.FailRollout(vnet, failed...) }); err != nil {
 				return err
 			}
@@ -156,12 +156,12 @@ func (p *prover) checkTrialPeriod(ctx context.Context, snapshot *census.Census, 
 	return remainingStep, p.EditTransitions(ctx, thisNode, func(record *v1alpha1.Transition) { record.JailHeight = 0 })
 }
 
-// setLateDeadline handles a validator that was not signing before its restart, and so got no jail deadline. It sets the
+// setMissingJailDeadline handles a validator that was not signing before its restart, and so got no jail deadline. It sets the
 // deadline once the node has synced or fails to start. From then on, the node has no reason to need more time, and a
 // rollback could still prevent the jailing.
-func (r *Runner) setLateDeadline(ctx context.Context, snapshot *census.Census, validator *census.Validator, record *v1alpha1.Transition) error {
+func (r *Runner) setMissingJailDeadline(ctx context.Context, snapshot *census.Census, validator *census.Validator, record *v1alpha1.Transition) error {
 	if record.JailHeight > 0 || record.Pause ||
-		!transition.IsRestartWithRollback(record) || control.Disabled("late-deadline") {
+		!transition.IsRestartWithRollback(record) || guardswitch.DisabledByTest("late-deadline") {
 		return nil
 	}
 	failsToStart := gate.FailsToStart(validator, record)

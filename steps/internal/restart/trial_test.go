@@ -63,7 +63,7 @@ func TestWhichTrialOfASilentValidatorGetsALateDeadline(t *testing.T) {
 			trial.ToRevision, f.BlocksUntilJail, f.Validators[0].Signs = "next", 30, steptest.NeverSigns
 			c.change(f, trial)
 			g := runnerOn(t, f)
-			require.NoError(t, g.setLateDeadline(t.Context(), g.LastCensus, g.LastCensus.Get(0), g.PendingTransition(0)))
+			require.NoError(t, g.setMissingJailDeadline(t.Context(), g.LastCensus, g.LastCensus.Get(0), g.PendingTransition(0)))
 			require.Equal(t, c.want, g.PendingTransition(0).JailHeight)
 		})
 	}

@@ -14,8 +14,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
@@ -28,18 +28,18 @@ import (
 // This file ends a restart's wait when a chain upgrade is due. The upgrade needs the network's lock, which the
 // restart holds.
 
-// snapshotMaxAge is how long the last snapshot of the chain stays valid while polls fail.
-const snapshotMaxAge = 10 * time.Second
+// censusMaxAge is how long the last snapshot of the chain stays valid while polls fail.
+const censusMaxAge = 10 * time.Second
 
-// HasRecentSnapshot reports whether the last snapshot of the chain (LastCensus) is recent. pollInterval is added to the
+// HasRecentCensus reports whether the last snapshot of the chain (LastCensus) is recent. pollInterval is added to the
 // allowed age, because the caller takes no snapshot between two polls.
-func (r *Runner) HasRecentSnapshot(pollInterval time.Duration) bool {
-	return r.LastCensus != nil && time.Since(r.LastCensus.TakenAt) < snapshotMaxAge+pollInterval
+func (r *Runner) HasRecentCensus(pollInterval time.Duration) bool {
+	return r.LastCensus != nil && time.Since(r.LastCensus.TakenAt) < censusMaxAge+pollInterval
 }
 
 // IsUpgradeWaiting reports whether the chain is halted and an upgrade may need the lock to resume it.
 func (r *Runner) IsUpgradeWaiting(ctx context.Context, blockMonitor *step.BlockMonitor) bool {
-	hasSnapshot := r.HasRecentSnapshot(0)
+	hasSnapshot := r.HasRecentCensus(0)
 	if hasSnapshot && !blockMonitor.IsHaltSuspected() {
 		return false
 	}
@@ -62,7 +62,7 @@ func (r *Runner) IsUpgradeWaiting(ctx context.Context, blockMonitor *step.BlockM
 // halted.
 func (r *Runner) hasAnyExitedForUpgrade(ctx context.Context, upgrades []v1alpha1.UpgradeSpec) bool {
 	nodeStates, err := r.session.Workload.List(ctx)
-	if err != nil || control.Disabled("yield-to-exited-nodes") {
+	if err != nil || guardswitch.DisabledByTest("yield-to-exited-nodes") {
 		return false
 	}
 	return slices.ContainsFunc(slices.Collect(maps.Values(nodeStates.Pods())), func(pod *corev1.Pod) bool {
@@ -135,7 +135,7 @@ func (r *Runner) CheckNoUpgradeMissed(ctx context.Context, snapshot *census.Cens
 	}
 	// Report nothing if no node can be queried, or if a validator of this network is still synced with the chain.
 	if len(queryableNodes) == 0 || len(roster.WithoutFollowers(snapshot.SyncedNodes())) > 0 ||
-		control.Disabled("yield-to-upgrade") {
+		guardswitch.DisabledByTest("yield-to-upgrade") {
 		return nil
 	}
 	vnet, err := r.session.Store.Get(ctx)

@@ -34,7 +34,7 @@ func NewStakeRequest(session *step.Session, ordinal int, validatorKeys keys.Vali
 // that the chain keeps its quorum.
 func (sender *Sender) Unjail(ctx context.Context, validatorKeys keys.Validator, displace chain.DisplacementCheck) (chain.Receipt, error) {
 	return sender.Transact(ctx, validatorKeys, v1alpha1.TxUnjail, func(origin chain.Origin) (chain.Receipt, error) {
-		return sender.session.Adapter.Unjail(ctx, chain.UnstakeRequest{Keys: validatorKeys, Origin: origin, Displace: displace})
+		return sender.session.Adapter.Unjail(ctx, chain.OperatorRequest{Keys: validatorKeys, Origin: origin, Displace: displace})
 	})
 }
 

@@ -5,8 +5,8 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
@@ -28,7 +28,7 @@ func (sender *Sender) checkRebroadcast(ctx context.Context, kind v1alpha1.TxKind
 		snapshot, err = sender.takeSnapshot(ctx, kind)
 	}
 	sender.lastSnapshot <- snapshot
-	if err != nil || control.Disabled("resend-margin") {
+	if err != nil || guardswitch.DisabledByTest("resend-margin") {
 		return err
 	}
 	if err := sender.requireUnchangedKey(ctx, kind); err != nil {
@@ -64,7 +64,7 @@ func (sender *Sender) takeSnapshot(ctx context.Context, kind v1alpha1.TxKind) (*
 func (sender *Sender) requireUnchangedKey(ctx context.Context, kind v1alpha1.TxKind) error {
 	session, ordinal := sender.session, sender.batch[0]
 	rotation := network.TransitionOf(session.Network, ordinal)
-	if kind != v1alpha1.TxRotate || rotation == nil || control.Disabled("resend-with-a-changed-secret") {
+	if kind != v1alpha1.TxRotate || rotation == nil || guardswitch.DisabledByTest("resend-with-a-changed-secret") {
 		return nil
 	}
 	keysByOrdinal, err := session.ReadKeys(ctx, []int{ordinal})

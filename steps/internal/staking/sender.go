@@ -9,8 +9,8 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -36,10 +36,10 @@ type Sender struct {
 	// openWrite is the write that still accepts transactions. newestWrite is the write that was started last. Both may
 	// be nil.
 	openWrite, newestWrite *rosterWrite
-	// replacements has an entry, by ordinal, for each transaction that is no longer pending. Close stores the entry's
+	// inFlightAfterClose has an entry, by ordinal, for each transaction that is no longer pending. Close stores the entry's
 	// value as the validator's in-flight transaction. The value is nil, or an earlier transaction that may still be
 	// included.
-	replacements map[int]*v1alpha1.InFlightTx
+	inFlightAfterClose map[int]*v1alpha1.InFlightTx
 }
 
 // rosterWrite is one status update that records several transactions.
@@ -52,10 +52,10 @@ type rosterWrite struct {
 // NewSender returns the Sender of one batch, for a run that holds the lock.
 func NewSender(session *step.Session, batch ...int) *Sender {
 	sender := &Sender{
-		session:      session,
-		batch:        slices.Sorted(slices.Values(batch)),
-		lastSnapshot: make(chan *census.Census, 1),
-		replacements: map[int]*v1alpha1.InFlightTx{},
+		session:            session,
+		batch:              slices.Sorted(slices.Values(batch)),
+		lastSnapshot:       make(chan *census.Census, 1),
+		inFlightAfterClose: map[int]*v1alpha1.InFlightTx{},
 	}
 	sender.lastSnapshot <- nil
 	return sender
@@ -65,7 +65,7 @@ func NewSender(session *step.Session, batch ...int) *Sender {
 func (sender *Sender) origin(ordinal int, kind v1alpha1.TxKind) chain.Origin {
 	origin, earlierTx := sender.session.TxOrigin(ordinal), network.InFlightTxOf(sender.session.Network, ordinal)
 	origin.RecheckSafety = func(ctx context.Context) error { return sender.checkRebroadcast(ctx, kind) }
-	if control.Disabled("record-transactions") {
+	if guardswitch.DisabledByTest("record-transactions") {
 		return origin
 	}
 	origin.RecordTx = func(ctx context.Context, tx chain.InFlightTx) error {
@@ -85,7 +85,7 @@ func (sender *Sender) origin(ordinal int, kind v1alpha1.TxKind) chain.Origin {
 		if final {
 			earlierTx = nil
 		}
-		sender.replacements[ordinal] = earlierTx
+		sender.inFlightAfterClose[ordinal] = earlierTx
 	}
 	return origin
 }
@@ -101,7 +101,7 @@ func (sender *Sender) recordTx(ctx context.Context, ordinal int, tx *v1alpha1.In
 		sender.openWrite, sender.newestWrite = write, write
 	}
 	write.txs[ordinal] = tx
-	delete(sender.replacements, ordinal)
+	delete(sender.inFlightAfterClose, ordinal)
 	sender.mu.Unlock()
 	if isFirstCaller {
 		time.Sleep(writeBatchingDelay)
@@ -142,10 +142,10 @@ func (sender *Sender) write(ctx context.Context, txs map[int]*v1alpha1.InFlightT
 // list. updateStatus makes further changes in the same write, and reports whether it has changed the status.
 func (sender *Sender) Close(ctx context.Context, updateStatus func(*v1alpha1.ValidatorNetwork) bool) error {
 	vnet, err := sender.session.Store.UpdateStatus(ctx, sender.session.LockHold.Token(), func(vnet *v1alpha1.ValidatorNetwork) bool {
-		for ordinal, tx := range sender.replacements {
+		for ordinal, tx := range sender.inFlightAfterClose {
 			network.SetInFlightTx(vnet, ordinal, sender.session.Layout.Cluster(ordinal), tx)
 		}
-		return updateStatus(vnet) || len(sender.replacements) > 0
+		return updateStatus(vnet) || len(sender.inFlightAfterClose) > 0
 	})
 	if err == nil {
 		sender.session.Network.Status.Roster = vnet.Status.Roster

@@ -122,7 +122,7 @@ func allNodesResponded(snapshot *census.Census) bool {
 
 // DescribePendingChanges describes the validators whose entry into the set, or exit from it, has not taken effect yet.
 func DescribePendingChanges(snapshot *census.Census) (descriptions []string) {
-	for _, validator := range plan.SettlingValidators(snapshot) {
+	for _, validator := range plan.EnteringOrLeavingValidators(snapshot) {
 		descriptions = append(descriptions, fmt.Sprintf("%s (%s) to enter or leave the consensus set", snapshot.DisplayName(validator.Ordinal),
 			validator.StakingRecord.Status))
 	}

@@ -148,7 +148,7 @@ func (c fakeChain) MissableBlocks(context.Context, chain.Identity) (int64, error
 }
 
 // PreflightRotate implements chain.KeyRotator.
-func (fakeChain) PreflightRotate(context.Context, chain.UnstakeRequest) error { return nil }
+func (fakeChain) PreflightRotate(context.Context, chain.OperatorRequest) error { return nil }
 
 // AppliedUpgrade implements chain.UpgradeHistory.
 func (c fakeChain) AppliedUpgrade(context.Context, chain.Endpoint, string) (int64, error) {

@@ -53,7 +53,7 @@ const (
 )
 
 // DefaultTimeouts holds the steps' default timeouts.
-var DefaultTimeouts = readiness.Patience{ReadyTimeout: 10 * time.Minute, ReadyPoll: time.Second, TroubleAfter: 45 * time.Second}
+var DefaultTimeouts = readiness.Timeouts{ReadyTimeout: 10 * time.Minute, ReadyPoll: time.Second, TroubleAfter: 45 * time.Second}
 
 // Validator is what the fakes report about one validator.
 type Validator struct {

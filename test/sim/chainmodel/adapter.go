@@ -28,7 +28,7 @@ type Transport func(context.Context, chain.Endpoint, Query) (Answer, error)
 type Adapter struct {
 	ID        string
 	Nodes     []chain.Endpoint
-	Followers []chain.Endpoint // as for comet.WithFollowers
+	Followers []chain.Endpoint // as for comet.WithNonValidatorNodes
 	Transport Transport
 	// Poll is the pause between two queries while a transaction is pending.
 	Poll time.Duration
@@ -198,7 +198,7 @@ func (a *Adapter) Preflight(ctx context.Context, r chain.StakeRequest) error {
 }
 
 // PreflightRotate implements chain.KeyRotator.
-func (a *Adapter) PreflightRotate(ctx context.Context, r chain.UnstakeRequest) error {
+func (a *Adapter) PreflightRotate(ctx context.Context, r chain.OperatorRequest) error {
 	_, err := a.simulate(ctx, newTx(Rotate, r.Keys))
 	return err
 }
@@ -213,17 +213,17 @@ func (a *Adapter) Stake(ctx context.Context, r chain.StakeRequest) (_ chain.Rece
 }
 
 // Unstake implements chain.Adapter.
-func (a *Adapter) Unstake(ctx context.Context, r chain.UnstakeRequest) (chain.Receipt, error) {
+func (a *Adapter) Unstake(ctx context.Context, r chain.OperatorRequest) (chain.Receipt, error) {
 	return a.send(ctx, newTx(Unstake, r.Keys), r.Keys, r.Origin, nil)
 }
 
 // Unjail implements chain.Adapter.
-func (a *Adapter) Unjail(ctx context.Context, r chain.UnstakeRequest) (chain.Receipt, error) {
+func (a *Adapter) Unjail(ctx context.Context, r chain.OperatorRequest) (chain.Receipt, error) {
 	return a.send(ctx, newTx(Unjail, r.Keys), r.Keys, r.Origin, r.Displace)
 }
 
 // Rotate implements chain.KeyRotator.
-func (a *Adapter) Rotate(ctx context.Context, r chain.UnstakeRequest) (chain.Receipt, error) {
+func (a *Adapter) Rotate(ctx context.Context, r chain.OperatorRequest) (chain.Receipt, error) {
 	return a.send(ctx, newTx(Rotate, r.Keys), r.Keys, r.Origin, nil)
 }
 

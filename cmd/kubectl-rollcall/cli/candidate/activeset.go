@@ -33,7 +33,7 @@ func (p *Plan) checkActiveSetHasRoom(ctx context.Context) error {
 		if v := observed.Get(ordinal); v != nil && (v.IsStaked() || v.HasMovedKey()) {
 			continue
 		}
-		name := p.order.Name(ordinal)
+		name := p.layout.Name(ordinal)
 		i := slices.IndexFunc(p.Validators, func(v genesis.Validator) bool { return v.Name == name })
 		if i >= 0 && !p.AlreadyStaked.Has(ordinal) { // check only the candidates that have never staked
 			request := chain.StakeRequest{

@@ -65,7 +65,7 @@ type Plan struct {
 	// The fields network, order and workloads already include the planned edits, whereas session.Network is the unedited object. order maps
 	// the validators' ordinals to their names.
 	network   *v1alpha1.ValidatorNetwork
-	order     roster.Layout
+	layout    roster.Layout
 	workloads *workload.NodeStates
 	edits     []specEdit
 	effects   []func(context.Context) error

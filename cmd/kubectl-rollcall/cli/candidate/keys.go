@@ -58,12 +58,12 @@ func (p *Plan) planKeysOf(ctx context.Context, ordinal int) (v genesis.Validator
 	if err != nil {
 		return v, err
 	}
-	name, secretName := p.order.Name(ordinal), p.order.SecretName(ordinal)
+	name, secretName := p.layout.Name(ordinal), p.layout.SecretName(ordinal)
 	secretData := stored // the data of the validator's own Secret
 	if stored == nil {
 		secretData = map[string][]byte{
-			p.order.ConsensusKeyEntry(ordinal): generated[genesis.ConsensusEntry],
-			genesis.NodeEntry:                  generated[genesis.NodeEntry],
+			p.layout.ConsensusKeyEntry(ordinal): generated[genesis.ConsensusEntry],
+			genesis.NodeEntry:                   generated[genesis.NodeEntry],
 		}
 	}
 	operatorEntry := census.OperatorEntry(p.network, ordinal)
@@ -91,8 +91,8 @@ func (p *Plan) planKeysOf(ctx context.Context, ordinal int) (v genesis.Validator
 // storedKeys returns the data of the Secret that an earlier add-candidate has created for a candidate, or nil if there is no such Secret. It
 // returns an error if the validator already has keys from another source.
 func (p *Plan) storedKeys(ctx context.Context, ordinal int) (data map[string][]byte, _ error) {
-	name, displayName := p.order.Name(ordinal), p.order.DisplayName(ordinal)
-	secret, found, err := p.readSecret(ctx, ordinal, p.order.SecretName(ordinal))
+	name, displayName := p.layout.Name(ordinal), p.layout.DisplayName(ordinal)
+	secret, found, err := p.readSecret(ctx, ordinal, p.layout.SecretName(ordinal))
 	recorded := network.RosterEntryOf(p.network, ordinal)
 	ownSecret := name + "-keys"
 	switch {
@@ -109,7 +109,7 @@ func (p *Plan) storedKeys(ctx context.Context, ordinal int) (data map[string][]b
 	case found && p.holdsKey(secret, ordinal):
 		return nil, fault.New(fault.Config, "%s already has keys, in Secret %s", displayName, secret.Name).
 			WithAdvice("choose another name; a scale-up can stake that validator without this command")
-	case p.order.PublicKey(ordinal) != nil, workload.IsReady(p.workloads.ByOrdinal[ordinal].Pod):
+	case p.layout.PublicKey(ordinal) != nil, workload.IsReady(p.workloads.ByOrdinal[ordinal].Pod):
 		return nil, fault.New(fault.Config, "%s already has a key, which is in no Secret", displayName).WithAdvice("choose another name")
 	case !found:
 		return nil, nil
@@ -118,7 +118,7 @@ func (p *Plan) storedKeys(ctx context.Context, ordinal int) (data map[string][]b
 		// then forbids spec.workload.nodes, where another Secret would be specified.
 		return nil, fault.New(fault.Config,
 			"Secret %s exists without the keys of %s, and Rollcall never changes a Secret", secret.Name, displayName).
-			WithAdvice("add the entry %s yourself, or delete the Secret if nothing uses it", p.order.ConsensusKeyEntry(ordinal))
+			WithAdvice("add the entry %s yourself, or delete the Secret if nothing uses it", p.layout.ConsensusKeyEntry(ordinal))
 	default: // the other validators share that Secret, so give the candidate its own Secret
 		p.useSecret(name, ownSecret)
 		return p.storedKeys(ctx, ordinal)
@@ -132,15 +132,15 @@ func (p *Plan) hasStake(ordinal int) bool {
 }
 
 func (p *Plan) holdsKey(secret *corev1.Secret, ordinal int) bool {
-	publicEntry := p.order.ExpandPlaceholders(p.network.Spec.Keys.PublicEntry, ordinal)
-	return secret.Data[p.order.ConsensusKeyEntry(ordinal)] != nil || secret.Data[publicEntry] != nil
+	publicEntry := p.layout.ExpandPlaceholders(p.network.Spec.Keys.PublicEntry, ordinal)
+	return secret.Data[p.layout.ConsensusKeyEntry(ordinal)] != nil || secret.Data[publicEntry] != nil
 }
 
 // planOperatorSecret returns the operator key from the separate Secret for operator keys, and plans to create that
 // Secret if it is missing. It returns nil if the network uses no separate Secret.
 func (p *Plan) planOperatorSecret(ctx context.Context, ordinal int, operatorEntry string, generated keys.Secret) (keys.Secret, error) {
 	name := census.OperatorSecretName(p.network, ordinal)
-	if name == "" || name == p.order.SecretName(ordinal) {
+	if name == "" || name == p.layout.SecretName(ordinal) {
 		return nil, nil
 	}
 	switch secret, found, err := p.readSecret(ctx, ordinal, name); {
@@ -148,7 +148,7 @@ func (p *Plan) planOperatorSecret(ctx context.Context, ordinal int, operatorEntr
 		return nil, err
 	case found && secret.Data[operatorEntry] == nil: // do not fall back to the validator's own Secret, where a pod could read the operator key
 		return nil, fault.New(fault.Config,
-			"Secret %s exists without the operator key of %s, and Rollcall never changes a Secret", name, p.order.DisplayName(ordinal)).
+			"Secret %s exists without the operator key of %s, and Rollcall never changes a Secret", name, p.layout.DisplayName(ordinal)).
 			WithAdvice("%s, and %s",
 				remedy.SupplyOperatorKey.WithText("create an account with the chain's binary, store its mnemonic as entry %s of that Secret", operatorEntry),
 				remedy.RunCommandAgain)
@@ -160,7 +160,7 @@ func (p *Plan) planOperatorSecret(ctx context.Context, ordinal int, operatorEntr
 }
 
 func (p *Plan) readSecret(ctx context.Context, ordinal int, name string) (_ *corev1.Secret, found bool, _ error) {
-	c := p.session.Clients.ForCluster(p.order.Cluster(ordinal))
+	c := p.session.Clients.ForCluster(p.layout.Cluster(ordinal))
 	secret, err := c.Kube.CoreV1().Secrets(c.Namespace).Get(ctx, name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
 		return nil, false, nil
@@ -170,8 +170,8 @@ func (p *Plan) readSecret(ctx context.Context, ordinal int, name string) (_ *cor
 
 // planSecret plans to create a Secret, with an annotation by which a repeated add-candidate recognizes it.
 func (p *Plan) planSecret(ordinal int, secret *corev1.Secret) {
-	metav1.SetMetaDataAnnotation(&secret.ObjectMeta, Annotation, p.order.Name(ordinal))
-	cluster := p.order.Cluster(ordinal)
+	metav1.SetMetaDataAnnotation(&secret.ObjectMeta, Annotation, p.layout.Name(ordinal))
+	cluster := p.layout.Cluster(ordinal)
 	p.addEffect(func(ctx context.Context) error {
 		c := p.session.Clients.ForCluster(cluster)
 		_, err := c.Kube.CoreV1().Secrets(c.Namespace).Create(ctx, secret, metav1.CreateOptions{})
@@ -190,13 +190,13 @@ func (p *Plan) checkOperatorIsUnused(ctx context.Context, v genesis.Validator) e
 	sharedWithOtherCandidate := slices.ContainsFunc(p.Validators, func(other genesis.Validator) bool {
 		return v.Operator != "" && other.Operator == v.Operator
 	})
-	displayName := p.order.DisplayName(v.Ordinal)
+	displayName := p.layout.DisplayName(v.Ordinal)
 	switch {
 	case err != nil:
 		return err
 	case record.Foreign || sharedWithOtherCandidate:
 		return fault.New(fault.Config, "the operator of %s already belongs to a validator with another consensus key", displayName).
-			WithAdvice("restore that key in Secret %s, or give each validator its own operator key", p.order.SecretName(v.Ordinal))
+			WithAdvice("restore that key in Secret %s, or give each validator its own operator key", p.layout.SecretName(v.Ordinal))
 	case record.Status != chain.Unstaked:
 		return fault.New(fault.Config, "%s already exists on the chain, with the status %s", displayName, record.Status).WithAdvice("choose another name")
 	}
@@ -207,14 +207,14 @@ func (p *Plan) checkOperatorIsUnused(ctx context.Context, v genesis.Validator) e
 // in the order of their ordinals, so it could never reach that candidate.
 func (p *Plan) checkEarlierValidatorsHaveKeys(ctx context.Context) error {
 	for _, ordinal := range p.validatorsAfterScaleUp().Without(p.candidateOrdinals()) {
-		if network.RosterEntryOf(p.network, ordinal) != nil || p.order.PublicKey(ordinal) != nil {
+		if network.RosterEntryOf(p.network, ordinal) != nil || p.layout.PublicKey(ordinal) != nil {
 			continue
 		}
-		switch secret, found, err := p.readSecret(ctx, ordinal, p.order.SecretName(ordinal)); {
+		switch secret, found, err := p.readSecret(ctx, ordinal, p.layout.SecretName(ordinal)); {
 		case err != nil:
 			return err
 		case !found || !p.holdsKey(secret, ordinal):
-			return fault.New(fault.Config, "%s joins earlier, and has no keys", p.order.DisplayName(ordinal)).WithAdvice("add its name to the command")
+			return fault.New(fault.Config, "%s joins earlier, and has no keys", p.layout.DisplayName(ordinal)).WithAdvice("add its name to the command")
 		}
 	}
 	return nil

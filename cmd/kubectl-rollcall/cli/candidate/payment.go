@@ -52,7 +52,7 @@ func (p *Plan) planPayment(ctx context.Context) (err error) {
 	p.Fee = quote.Fee
 	funding.To = slices.DeleteFunc(funding.To, func(k keys.Validator) bool { return !slices.Contains(quote.Unfunded, k.Ordinal) })
 	var payments []string
-	for _, name := range p.order.Names(quote.Unfunded) {
+	for _, name := range p.layout.Names(quote.Unfunded) {
 		if p.request.From == "" {
 			p.addManualTask(remedy.New("send %s to the operator account of %s, or repeat this command with --from", quote.Amount, name))
 		} else {
@@ -60,7 +60,7 @@ func (p *Plan) planPayment(ctx context.Context) (err error) {
 		}
 	}
 	if len(payments) > 0 {
-		p.addEffect(func(ctx context.Context) error { return p.pay(ctx, funding, p.order.Names(quote.Unfunded)) }, payments...)
+		p.addEffect(func(ctx context.Context) error { return p.pay(ctx, funding, p.layout.Names(quote.Unfunded)) }, payments...)
 	}
 	return nil
 }

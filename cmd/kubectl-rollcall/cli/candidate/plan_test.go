@@ -36,7 +36,7 @@ func twoValidators() *v1alpha1.ValidatorNetwork {
 func planOn(n *v1alpha1.ValidatorNetwork, objects ...runtime.Object) *Plan {
 	s := &step.Session{}
 	s.Network, s.Clients = n, &kube.Clients{Namespace: n.Namespace, Kube: fake.NewClientset(objects...)}
-	p := &Plan{session: s, request: Request{Names: []string{"v-2", "v-3"}}, network: n.DeepCopy(), order: roster.LayoutOf(n), Count: 4}
+	p := &Plan{session: s, request: Request{Names: []string{"v-2", "v-3"}}, network: n.DeepCopy(), layout: roster.LayoutOf(n), Count: 4}
 	p.network.Spec.Safety.MaxValidators = 4
 	return p
 }

@@ -42,7 +42,7 @@ func (p *Plan) planPods(ctx context.Context) error {
 	for _, v := range p.Validators {
 		if ordinal := v.Ordinal; p.workloads.IsScaledExternally() && !p.workloads.ByOrdinal[ordinal].ExpectsPod {
 			p.addManualTask(remedy.New("install %s with the keys in Secret %s, and its RPC at %s; describe any other layout in spec.workload.nodes",
-				p.order.Workload(ordinal), p.order.SecretName(ordinal), census.Endpoint(p.network, ordinal)))
+				p.layout.Workload(ordinal), p.layout.SecretName(ordinal), census.Endpoint(p.network, ordinal)))
 		}
 	}
 	return nil
@@ -52,10 +52,10 @@ func (p *Plan) planPods(ctx context.Context) error {
 // next restart. The original list of peers cannot be extended, because it is in the immutable genesis ConfigMap.
 func (p *Plan) planPeers(ctx context.Context) error {
 	running, clients := p.workloads.ExpectedValidators(), p.session.Clients
-	if len(running) == 0 || p.order.LacksPodTemplate(running[0]) || p.order.IsMultiCluster() { // pod names resolve only within their cluster
+	if len(running) == 0 || p.layout.LacksPodTemplate(running[0]) || p.layout.IsMultiCluster() { // pod names resolve only within their cluster
 		return nil
 	}
-	statefulSet, err := workload.StatefulSetOf(ctx, clients, p.order, running[0])
+	statefulSet, err := workload.StatefulSetOf(ctx, clients, p.layout, running[0])
 	if err != nil {
 		return err
 	}
@@ -70,7 +70,7 @@ func (p *Plan) planPeers(ctx context.Context) error {
 		return kube.WrapAPIError(err, "get", "configmaps", clients.Namespace, settingsConfigMap)
 	}
 	for _, v := range p.Validators {
-		entry, peer := nodeapi.PeerEntry(v.Name), v.PeerAddress(p.order.PodName(v.Ordinal)+"."+statefulSet.Spec.ServiceName)
+		entry, peer := nodeapi.PeerEntry(v.Name), v.PeerAddress(p.layout.PodName(v.Ordinal)+"."+statefulSet.Spec.ServiceName)
 		if settings.Data[entry] == peer {
 			continue
 		}
@@ -108,7 +108,7 @@ func (p *Plan) planSharedTemplate(ctx context.Context) error {
 	}
 	p.setManifestNote()
 	p.addEffect(func(ctx context.Context) error {
-		_, err := p.session.Workload.Apply(ctx, []workload.Update{{Ordinal: p.order.FirstOrdinal(), Volume: volume}}, p.session.WorkloadChange())
+		_, err := p.session.Workload.Apply(ctx, []workload.Update{{Ordinal: p.layout.FirstOrdinal(), Volume: volume}}, p.session.WorkloadWriteAuth())
 		return err
 	}, mountDescription)
 	return p.planRoll(ctx, template)
@@ -118,7 +118,7 @@ func (p *Plan) planSharedTemplate(ctx context.Context) error {
 func (p *Plan) unmountedSecrets(pod *corev1.PodSpec) (secrets []string) {
 	mounted := workload.SecretsOf(*pod)
 	for _, v := range p.Validators {
-		if secret := p.order.SecretName(v.Ordinal); !slices.Contains(mounted, secret) {
+		if secret := p.layout.SecretName(v.Ordinal); !slices.Contains(mounted, secret) {
 			secrets = append(secrets, "Secret "+secret)
 		}
 	}
@@ -129,13 +129,13 @@ func (p *Plan) unmountedSecrets(pod *corev1.PodSpec) (secrets []string) {
 // nil if the pod has no volume that can be extended.
 func (p *Plan) mountCandidateKeys(pod *corev1.PodSpec) (volume *corev1.Volume) {
 	for _, v := range p.Validators {
-		if slices.Contains(workload.SecretsOf(*pod), p.order.SecretName(v.Ordinal)) {
+		if slices.Contains(workload.SecretsOf(*pod), p.layout.SecretName(v.Ordinal)) {
 			continue
 		}
 		// Copy the key mounts of the nearest earlier validator that has any (the model). The directly preceding validator may have none,
 		// because applying the original manifest removes the mounts that add-candidate has added.
 		volume = nil
-		for model := v.Ordinal - 1; volume == nil && model >= p.order.FirstOrdinal(); model-- {
+		for model := v.Ordinal - 1; volume == nil && model >= p.layout.FirstOrdinal(); model-- {
 			volume = extendProjectedVolume(pod, p.keyMountOf(model), p.keyMountOf(v.Ordinal))
 		}
 		if volume == nil {
@@ -147,9 +147,9 @@ func (p *Plan) mountCandidateKeys(pod *corev1.PodSpec) (volume *corev1.Volume) {
 
 func (p *Plan) keyMountOf(ordinal int) keyMount {
 	return keyMount{
-		pod:     p.order.PodName(ordinal),
-		secret:  p.order.SecretName(ordinal),
-		entries: []string{p.order.ConsensusKeyEntry(ordinal), genesis.NodeEntry},
+		pod:     p.layout.PodName(ordinal),
+		secret:  p.layout.SecretName(ordinal),
+		entries: []string{p.layout.ConsensusKeyEntry(ordinal), genesis.NodeEntry},
 	}
 }
 
@@ -166,7 +166,7 @@ func (p *Plan) planRoll(ctx context.Context, template *corev1.PodTemplateSpec) e
 			continue
 		}
 		seen[node.PodRevision] = true
-		if p.order.StatefulSetName(ordinal) != p.workloads.SharedStatefulSet.Name {
+		if p.layout.StatefulSetName(ordinal) != p.workloads.SharedStatefulSet.Name {
 			hasOtherChanges = hasOtherChanges || node.IsOutdated
 			continue
 		}

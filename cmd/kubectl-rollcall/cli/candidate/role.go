@@ -32,7 +32,7 @@ func (p *Plan) planRole(ctx context.Context) error {
 // planRoleIn plans the Role in one cluster. It preserves an administrator's changes: it only adds rules to a
 // customized Role, and never updates an existing RoleBinding.
 func (p *Plan) planRoleIn(ctx context.Context, cluster string) error {
-	clients, grant := p.session.Clients.ForCluster(cluster), rbac.NetworkGrant(p.network, p.order)
+	clients, grant := p.session.Clients.ForCluster(cluster), rbac.NetworkGrant(p.network, p.layout)
 	roleDescription := "Role " + grant.Role.Name + kube.ClusterSuffix(cluster)
 	change := "update " + roleDescription
 	manifestEditAdvice := remedy.New("replace its rules with those of: %s", remedy.PrintRBAC())
@@ -50,7 +50,7 @@ func (p *Plan) planRoleIn(ctx context.Context, cluster string) error {
 	case equality.Semantic.DeepEqual(role.Rules, grant.Role.Rules):
 		return nil
 	case !p.areGeneratedRules(role.Rules, grant):
-		added := rbac.RulesToAdd(role.Rules, p.network, p.order, p.validatorsNeedingAccess())
+		added := rbac.RulesToAdd(role.Rules, p.network, p.layout, p.validatorsNeedingAccess())
 		if len(added) == 0 {
 			return nil
 		}
@@ -87,7 +87,7 @@ func (p *Plan) planRoleIn(ctx context.Context, cluster string) error {
 // equal those that Rollcall generates for the unedited ValidatorNetwork, or they equal the planned rules except that their lists of
 // resource names end earlier.
 func (p *Plan) areGeneratedRules(rules []rbacv1.PolicyRule, planned rbac.Grant) bool {
-	stored := rbac.NetworkGrant(p.session.Network, roster.LayoutOf(p.session.Network).WithFirstOrdinal(p.order.FirstOrdinal()))
+	stored := rbac.NetworkGrant(p.session.Network, roster.LayoutOf(p.session.Network).WithFirstOrdinal(p.layout.FirstOrdinal()))
 	hasFewerNames := func(rule, plannedRule rbacv1.PolicyRule) bool {
 		if count := len(rule.ResourceNames); count > 0 && count < len(plannedRule.ResourceNames) {
 			plannedRule.ResourceNames = plannedRule.ResourceNames[:count]

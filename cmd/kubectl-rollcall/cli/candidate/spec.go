@@ -29,19 +29,19 @@ type specEdit struct {
 func (p *Plan) editSpec(text string, apply func(*v1alpha1.ValidatorNetworkSpec)) {
 	p.edits = append(p.edits, specEdit{text, apply})
 	apply(&p.network.Spec)
-	p.order = roster.LayoutOf(p.network).WithFirstOrdinal(p.order.FirstOrdinal())
+	p.layout = roster.LayoutOf(p.network).WithFirstOrdinal(p.layout.FirstOrdinal())
 }
 
 // planNames adds the candidates' names to the spec, computes the validator count that includes them, and raises
 // spec.safety.maxValidators if needed.
 func (p *Plan) planNames(ctx context.Context) (err error) {
-	if p.order, err = p.session.Workload.Layout(ctx); err != nil {
+	if p.layout, err = p.session.Workload.Layout(ctx); err != nil {
 		return err
 	}
 	// A validator's ordinal is its index in spec.workload.names. If a validator is in the status but missing from that list, a new name would
 	// take its ordinal.
-	if listedCount := len(p.order.ListedValidators()); p.order.NameCount() > listedCount {
-		return fault.New(fault.Refused, "%s is in the roster, but not in spec.workload.names", p.order.DisplayName(listedCount)).
+	if listedCount := len(p.layout.ListedValidators()); p.layout.NameCount() > listedCount {
+		return fault.New(fault.Refused, "%s is in the roster, but not in spec.workload.names", p.layout.DisplayName(listedCount)).
 			WithAdvice("%s, and %s", remedy.SetFieldTask("add its name to", "spec.workload.names"), remedy.RunCommandAgain)
 	}
 	for _, name := range p.request.Names {
@@ -69,18 +69,18 @@ func (p *Plan) planNames(ctx context.Context) (err error) {
 
 // addName validates a candidate's name, and adds it to spec.workload.names unless the name already has an ordinal.
 func (p *Plan) addName(name string) error {
-	ordinal, known := p.order.Ordinal(name)
+	ordinal, known := p.layout.Ordinal(name)
 	switch {
 	case known && roster.IsAuxiliary(ordinal):
-		return fault.New(fault.Config, "%s already exists", p.order.DisplayName(ordinal)).WithAdvice("choose another name")
+		return fault.New(fault.Config, "%s already exists", p.layout.DisplayName(ordinal)).WithAdvice("choose another name")
 	case slices.Contains(roster.RetiredNames(p.network), name):
 		return fault.New(fault.Config, "%s already exists, and is retired", name).
 			WithAdvice("choose another name, or run: %s", remedy.Reinstate(name))
-	case known && ordinal >= p.order.FirstOrdinal():
+	case known && ordinal >= p.layout.FirstOrdinal():
 		return nil
-	case !p.order.HasNamedValidators():
-		return fault.New(fault.Config, "invalid name %.70q: the validators are the pods of StatefulSet %s", name, p.order.StatefulSetPattern()).
-			WithAdvice("use the name of a future pod, such as %s", p.order.Name(p.order.FirstOrdinal()+int(p.network.Spec.Safety.MaxValidators)))
+	case !p.layout.HasNamedValidators():
+		return fault.New(fault.Config, "invalid name %.70q: the validators are the pods of StatefulSet %s", name, p.layout.StatefulSetPattern()).
+			WithAdvice("use the name of a future pod, such as %s", p.layout.Name(p.layout.FirstOrdinal()+int(p.network.Spec.Safety.MaxValidators)))
 	case len(validation.IsDNS1123Label(name)) > 0:
 		return fault.New(fault.Config,
 			`invalid name %.70q: must consist of lowercase letters, digits and "-", with at most 63 characters`, name)
@@ -96,7 +96,7 @@ func (p *Plan) addName(name string) error {
 // candidateOrdinals returns the candidates' ordinals.
 func (p *Plan) candidateOrdinals() (all roster.Ordinals) {
 	for _, name := range p.request.Names {
-		ordinal, _ := p.order.Ordinal(name) // addName has checked the name
+		ordinal, _ := p.layout.Ordinal(name) // addName has checked the name
 		all = all.Union(roster.Ordinals{ordinal})
 	}
 	return all
@@ -104,7 +104,7 @@ func (p *Plan) candidateOrdinals() (all roster.Ordinals) {
 
 // validatorsAfterScaleUp returns the validators that the network has after a scale-up to p.Count.
 func (p *Plan) validatorsAfterScaleUp() roster.Ordinals {
-	all, _ := p.order.ValidatorsForCount(p.Count) // if the spec has too few names, the result has all of those names
+	all, _ := p.layout.ValidatorsForCount(p.Count) // if the spec has too few names, the result has all of those names
 	return all
 }
 

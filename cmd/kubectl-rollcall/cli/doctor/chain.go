@@ -63,18 +63,18 @@ func (e *examination) checkChainNodes(ctx context.Context) {
 	fix := remedy.New("start the missing pods; their workloads show the cause: %s", e.kubectlCommand("describe statefulsets,deployments"))
 	for _, node := range observed.AllNodes() {
 		switch isSynced, reason := observed.IsSynced(&node); {
-		case !slices.Contains(e.desiredOrdinals(), e.order.ValidatorOf(node.Ordinal)), node.HasMovedKey():
+		case !slices.Contains(e.desiredOrdinals(), e.layout.ValidatorOf(node.Ordinal)), node.HasMovedKey():
 		case observed.IsPodUnknown(node):
-			e.report(nodesCheck, Unknown, "not checked for %s: %s", e.order.Name(node.Ordinal), observed.NodeStates.ByOrdinal[node.Ordinal].NoPodReason)
+			e.report(nodesCheck, Unknown, "not checked for %s: %s", e.layout.Name(node.Ordinal), observed.NodeStates.ByOrdinal[node.Ordinal].NoPodReason)
 		case isSynced:
 			syncedCount++
 		case node.NodeErr != nil:
 			problems = append(problems, e.describeNodeError(collector, node.Ordinal, node.NodeErr))
 			fix = e.chainNodeAdvice()
 		case node.Pod == nil:
-			problems = append(problems, e.order.PodName(node.Ordinal)+" "+reason)
+			problems = append(problems, e.layout.PodName(node.Ordinal)+" "+reason)
 		default:
-			problems = append(problems, e.order.PodName(node.Ordinal)+" "+reason)
+			problems = append(problems, e.layout.PodName(node.Ordinal)+" "+reason)
 			fix = e.chainNodeAdvice()
 		}
 	}
@@ -119,9 +119,9 @@ func (e *examination) checkEachChainNode(ctx context.Context, collector *census.
 func (e *examination) describeNodeError(collector *census.Collector, ordinal int, err error) string {
 	address, parseErr := url.Parse(string(collector.EndpointOverride(ordinal)))
 	if parseErr != nil || fault.HasCode(err, fault.Config) { // for example, a node of another chain
-		return e.order.PodName(ordinal) + ": " + step.ErrorLine(err)
+		return e.layout.PodName(ordinal) + ": " + step.ErrorLine(err)
 	}
-	return fmt.Sprintf("%s does not respond on port %s: %s", e.order.PodName(ordinal), address.Port(), step.ErrorLine(err))
+	return fmt.Sprintf("%s does not respond on port %s: %s", e.layout.PodName(ordinal), address.Port(), step.ErrorLine(err))
 }
 
 // Consensus returns the check of whether the chain produces blocks and the desired validators sign. observed is the current state of the

@@ -65,7 +65,7 @@ func (e *examination) checkMemberAddresses(addresses string) {
 // checkMemberPermissions checks that the stored credentials have all required permissions in a member cluster.
 func (e *examination) checkMemberPermissions(ctx context.Context, check string, cluster *members.Member, clusters []*members.Member) {
 	const okMessage = "responds, has the CRDs, and accepts the stored credentials"
-	if !e.order.IsMultiCluster() {
+	if !e.layout.IsMultiCluster() {
 		e.report(check, OK, okMessage)
 		return
 	}
@@ -75,7 +75,7 @@ func (e *examination) checkMemberPermissions(ctx context.Context, check string, 
 		return
 	}
 	fromMemberRole := expandRules(grant.Role.Rules)
-	needed := slices.Concat(fromMemberRole, expandRules(rbac.RulesForValidators(e.network, e.order, e.affectedOrdinals())), expandRules(rbac.CrossClusterRules()))
+	needed := slices.Concat(fromMemberRole, expandRules(rbac.RulesForValidators(e.network, e.layout, e.affectedOrdinals())), expandRules(rbac.CrossClusterRules()))
 	denied, err := e.deniedPermissionsWithConfig(ctx, cluster.AsRuns(clusters), "", needed)
 	switch {
 	case err != nil:
@@ -94,7 +94,7 @@ func (e *examination) checkMemberPermissions(ctx context.Context, check string, 
 
 // clientsOf returns the clients for the cluster of a chain node, which is identified by its ordinal (its index in the network).
 func (e *examination) clientsOf(ordinal int) *kube.Clients {
-	return e.session.Clients.ForCluster(e.order.Cluster(ordinal))
+	return e.session.Clients.ForCluster(e.layout.Cluster(ordinal))
 }
 
 // isClusterUnreadable reports whether the cluster of a chain node could not be read.
@@ -108,7 +108,7 @@ func (e *examination) readableValidators(check string) []int {
 	desired := roster.Ordinals(e.desiredOrdinals())
 	readable := slices.DeleteFunc(slices.Clone(desired), e.isClusterUnreadable)
 	for _, ordinal := range desired.Without(readable) {
-		e.report(check, Unknown, "not checked for %s: %s", e.order.Name(ordinal), e.workloads.ByOrdinal[ordinal].NoPodReason)
+		e.report(check, Unknown, "not checked for %s: %s", e.layout.Name(ordinal), e.workloads.ByOrdinal[ordinal].NoPodReason)
 	}
 	return readable
 }
@@ -125,5 +125,5 @@ func inCluster(cluster string, fix remedy.Advice) remedy.Advice {
 
 // kubectlCommandFor returns a kubectl command for the cluster of a chain node.
 func (e *examination) kubectlCommandFor(ordinal int, format string, args ...any) remedy.Advice {
-	return inCluster(e.order.Cluster(ordinal), e.kubectlCommand(format, args...))
+	return inCluster(e.layout.Cluster(ordinal), e.kubectlCommand(format, args...))
 }

@@ -67,7 +67,7 @@ type examination struct {
 	contexts       members.Contexts
 	serviceAccount string
 	network        *v1alpha1.ValidatorNetwork // nil if the ValidatorNetwork cannot be read
-	order          roster.Layout              // maps an ordinal, a chain node's index in the network, to its names
+	layout         roster.Layout              // maps an ordinal, a chain node's index in the network, to its names
 	workloads      *workload.NodeStates       // the chain nodes' workloads and pods; nil until they are listed
 	// nextCandidate has at most one element: the ordinal of the validator that a scale-up would add next. It is empty if that validator has no
 	// Secret.

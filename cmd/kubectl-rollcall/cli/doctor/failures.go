@@ -54,7 +54,7 @@ func (e *examination) checkPodCreation(ctx context.Context, check string) []int 
 	refused := workload.CreateFailures(ctx, e.session.Clients, e.workloads, e.workloads.ExpectedNodes())
 	ordinals := slices.Sorted(maps.Keys(refused))
 	for _, ordinal := range ordinals {
-		details := e.kubectlCommandFor(ordinal, "describe %s", e.order.Workload(ordinal).Path())
+		details := e.kubectlCommandFor(ordinal, "describe %s", e.layout.Workload(ordinal).Path())
 		e.reportWithFix(check, Failed, remedy.New("%s; for details: %s", workload.CreateFailureAdvice(refused[ordinal].Text), details), "%s", refused[ordinal])
 	}
 	return ordinals

@@ -41,11 +41,11 @@ func (e *examination) checkUpgradeCoverage(ctx context.Context) {
 	if e.workloads == nil {
 		return
 	}
-	for _, ordinal := range e.order.Followers() {
-		if e.workloads.ByOrdinal[ordinal].Pod != nil && (!e.order.HasPodTemplate(ordinal) || plan.UsesOtherRepository(e.workloads, ordinal, "")) {
+	for _, ordinal := range e.layout.Followers() {
+		if e.workloads.ByOrdinal[ordinal].Pod != nil && (!e.layout.HasPodTemplate(ordinal) || plan.UsesOtherRepository(e.workloads, ordinal, "")) {
 			e.reportWithFix(check, Warning, remedy.New("for the change that it needs, run: %s", e.pluginCommand(remedy.AdoptDryRun())),
 				"an upgrade leaves %s behind",
-				e.order.DisplayName(ordinal))
+				e.layout.DisplayName(ordinal))
 		}
 	}
 	// The error is ignored, because checkWorkloads reports a cluster that cannot be read.
@@ -58,7 +58,7 @@ func (e *examination) checkUpgradeCoverage(ctx context.Context) {
 // areAllFollowers reports whether all of the named chain nodes are followers.
 func (e *examination) areAllFollowers(names []string) bool {
 	return !slices.ContainsFunc(names, func(name string) bool {
-		o, _ := e.order.Ordinal(name)
+		o, _ := e.layout.Ordinal(name)
 		return !roster.IsFollower(o)
 	})
 }

@@ -43,11 +43,11 @@ func (e *examination) checkHazards(ctx context.Context) {
 	}
 	checksBefore := len(e.checks)
 	e.checkStrategies(sets)
-	if externallyRestarted := slices.DeleteFunc(e.desiredOrdinals(), func(o int) bool { return !e.order.IsWatchOnly(o) }); len(externallyRestarted) > 0 {
+	if externallyRestarted := slices.DeleteFunc(e.desiredOrdinals(), func(o int) bool { return !e.layout.IsWatchOnly(o) }); len(externallyRestarted) > 0 {
 		e.report(strategyCheck, Differs, "another tool restarts %d of the validators; update them one at a time", len(externallyRestarted))
 	}
 	// A validator without a StatefulSet runs in a Deployment, which checkRestarts reports.
-	lacksStatefulSet := func(o int) bool { return e.order.StatefulSetName(o) == "" }
+	lacksStatefulSet := func(o int) bool { return e.layout.StatefulSetName(o) == "" }
 	if len(e.checks) == checksBefore && len(sets) > 0 && !slices.ContainsFunc(e.desiredOrdinals(), lacksStatefulSet) {
 		e.report(strategyCheck, OK, "a change of a pod template restarts no validator")
 	}
@@ -82,7 +82,7 @@ func (e *examination) checkStrategies(sets map[string]*appsv1.StatefulSet) {
 	})
 	// An unpaused rollout fails the check if it could restart a validator. For other chain nodes, it is only a warning.
 	resultOf := func(names ...string) Result {
-		if slices.ContainsFunc(e.desiredOrdinals(), func(o int) bool { return slices.Contains(names, e.order.StatefulSetName(o)) }) {
+		if slices.ContainsFunc(e.desiredOrdinals(), func(o int) bool { return slices.Contains(names, e.layout.StatefulSetName(o)) }) {
 			return Failed
 		}
 		return Warning
@@ -98,7 +98,7 @@ func (e *examination) checkStrategies(sets map[string]*appsv1.StatefulSet) {
 	default:
 		for _, name := range unpaused {
 			finding, _ := hazard.FindUnpausedRollout(sets[name])
-			e.reportWithFix(strategyCheck, resultOf(name), inCluster(e.order.ClusterOfStatefulSet(name), finding.Advice), "%s", finding.Message)
+			e.reportWithFix(strategyCheck, resultOf(name), inCluster(e.layout.ClusterOfStatefulSet(name), finding.Advice), "%s", finding.Message)
 		}
 	}
 }
@@ -126,14 +126,14 @@ func (e *examination) checkRestarts(ctx context.Context) (foundProblem bool) {
 // skips the clusters that cannot be read.
 func (e *examination) statefulSets(ctx context.Context) (map[string]*appsv1.StatefulSet, error) {
 	sets := map[string]*appsv1.StatefulSet{}
-	followers := slices.DeleteFunc(e.order.Followers(), func(o int) bool { return e.workloads.ByOrdinal[o].ClusterErr != nil })
-	for cluster, ordinals := range e.order.GroupByCluster(followers.Union(e.readableValidators(strategyCheck))) {
+	followers := slices.DeleteFunc(e.layout.Followers(), func(o int) bool { return e.workloads.ByOrdinal[o].ClusterErr != nil })
+	for cluster, ordinals := range e.layout.GroupByCluster(followers.Union(e.readableValidators(strategyCheck))) {
 		l, err := e.session.Clients.ForCluster(cluster).Kube.AppsV1().StatefulSets(e.network.Namespace).List(ctx, metav1.ListOptions{})
 		if err != nil {
 			return nil, kube.WrapWithCluster(cluster, err)
 		}
 		for i, set := range l.Items {
-			if slices.ContainsFunc(ordinals, func(o int) bool { return e.order.StatefulSetName(o) == set.Name }) {
+			if slices.ContainsFunc(ordinals, func(o int) bool { return e.layout.StatefulSetName(o) == set.Name }) {
 				sets[set.Name] = &l.Items[i]
 			}
 		}
@@ -189,7 +189,7 @@ func (e *examination) checkClaims(ctx context.Context, sets map[string]*appsv1.S
 				return
 			}
 			claimCount++
-			e.checkClaim(ctx, ordinal, claim, sets[e.order.StatefulSetName(ordinal)])
+			e.checkClaim(ctx, ordinal, claim, sets[e.layout.StatefulSetName(ordinal)])
 		}
 	}
 	switch {
@@ -206,7 +206,7 @@ func (e *examination) checkClaim(ctx context.Context, ordinal int, claim *corev1
 	if !found || claim.Spec.VolumeName == "" { // an unbound claim has no data, and checkWorkloads reports its pending pod
 		return
 	}
-	finding.Advice = inCluster(e.order.Cluster(ordinal), finding.Advice)
+	finding.Advice = inCluster(e.layout.Cluster(ordinal), finding.Advice)
 	volume, err := e.clientsOf(ordinal).Kube.CoreV1().PersistentVolumes().Get(ctx, claim.Spec.VolumeName, metav1.GetOptions{})
 	switch {
 	case apierrors.IsForbidden(err):

@@ -21,12 +21,12 @@ import (
 
 // loadKeys returns a validator's keys, as an operation would read them. ordinal is the validator's index in the network.
 func (e *examination) loadKeys(ctx context.Context, ordinal int) (keys.Validator, error) {
-	if key := e.order.PublicKey(ordinal); key != nil {
+	if key := e.layout.PublicKey(ordinal); key != nil {
 		return keys.Validator{Ordinal: ordinal, Consensus: key,
-			Source: "the entry " + e.order.Name(ordinal) + " of spec.workload.nodes"}, nil
+			Source: "the entry " + e.layout.Name(ordinal) + " of spec.workload.nodes"}, nil
 	}
 	name := census.SecretName(e.network, ordinal)
-	source := "Secret " + name + kube.ClusterSuffix(e.order.Cluster(ordinal))
+	source := "Secret " + name + kube.ClusterSuffix(e.layout.Cluster(ordinal))
 	secret, err := e.clientsOf(ordinal).Kube.CoreV1().Secrets(e.network.Namespace).Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
 		return keys.Validator{}, fmt.Errorf("%s: %w", source, err)
@@ -89,7 +89,7 @@ func (e *examination) checkStakedKeys(loaded []keys.Validator) {
 		}
 		entry := *recorded
 		entry.KeyMismatch = census.KeyMismatchOf(e.network, entry, validatorKeys)
-		subject := census.FindingSubject{Network: e.network, Order: e.order, Ordinal: validatorKeys.Ordinal, Halted: halted}
+		subject := census.FindingSubject{Network: e.network, Order: e.layout, Ordinal: validatorKeys.Ordinal, Halted: halted}
 		if finding, found := subject.KeyFinding(entry); found {
 			e.reportWithFix("staked keys", Failed, e.adviceForFinding(finding), "%s: %s", finding.Node, finding.Message)
 		}
@@ -100,14 +100,14 @@ func (e *examination) checkStakedKeys(loaded []keys.Validator) {
 // candidate, so the check fails only if the candidate exists and is unusable.
 func (e *examination) checkNextCandidate(ctx context.Context) {
 	const check, consequence = "next candidate", "so scale-up and replace would fail"
-	afterScaleUp, err := e.order.ValidatorsForCount(e.desiredCount() + 1)
+	afterScaleUp, err := e.layout.ValidatorsForCount(e.desiredCount() + 1)
 	if err != nil {
-		fix := e.order.AppendAddCandidateAdvice(remedy.AdoptSpare("NAME").Advice(), e.order.NextValidatorToJoin(e.desiredCount()))
+		fix := e.layout.AppendAddCandidateAdvice(remedy.AdoptSpare("NAME").Advice(), e.layout.NextValidatorToJoin(e.desiredCount()))
 		e.reportWithFix(check, Absent, fix.MapCommands(e.qualifyCommand), "spec.workload.names has no further validator, "+consequence)
 		return
 	}
 	ordinal := afterScaleUp.Without(e.desiredOrdinals())[0]
-	name, secret := e.order.Name(ordinal), census.SecretName(e.network, ordinal)
+	name, secret := e.layout.Name(ordinal), census.SecretName(e.network, ordinal)
 	if e.isClusterUnreadable(ordinal) {
 		e.report(check, Unknown, "not checked for %s: %s", name, e.workloads.ByOrdinal[ordinal].NoPodReason)
 		return
@@ -120,7 +120,7 @@ func (e *examination) checkNextCandidate(ctx context.Context) {
 	e.nextCandidate = []int{ordinal}
 	duplicateLocation := e.keyLocations[keys.Address(validatorKeys.Consensus)]
 	if err == nil && duplicateLocation == "" {
-		secret = e.operatorSecret(ordinal)
+		secret = e.operatorSecretName(ordinal)
 		err = e.validateOperatorKey(ctx, validatorKeys)
 	}
 	switch {
@@ -141,10 +141,10 @@ func (e *examination) checkNextCandidate(ctx context.Context) {
 // createKeysCommand returns the command that creates a candidate's missing Secret.
 func (e *examination) createKeysCommand(ordinal int) remedy.Advice {
 	hadKeys := network.RosterEntryOf(e.network, ordinal) != nil || e.workloads != nil && workload.IsReady(e.workloads.ByOrdinal[ordinal].Pod)
-	if e.order.CanGenerateKeys() && !hadKeys {
-		return e.pluginCommand(remedy.AddCandidate(e.order.Name(ordinal)))
+	if e.layout.CanGenerateKeys() && !hadKeys {
+		return e.pluginCommand(remedy.AddCandidate(e.layout.Name(ordinal)))
 	}
-	return e.kubectlCommandFor(ordinal, "create secret generic %s --from-file=%s=FILE", e.order.SecretName(ordinal), e.order.ConsensusKeyEntry(ordinal))
+	return e.kubectlCommandFor(ordinal, "create secret generic %s --from-file=%s=FILE", e.layout.SecretName(ordinal), e.layout.ConsensusKeyEntry(ordinal))
 }
 
 // checkCandidateMount checks whether the future pod of a candidate with valid keys would mount those keys.
@@ -154,7 +154,7 @@ func (e *examination) checkCandidateMount(ctx context.Context, check string, ord
 	if e.workloads != nil {
 		mount, err = e.session.RestartChecker(e.workloads).CheckFirstPodKeyMount(ctx, ordinal)
 	}
-	switch name := e.order.Name(ordinal); {
+	switch name := e.layout.Name(ordinal); {
 	case err != nil:
 		e.report(check, Unknown, "the keys of %s are valid, but their mount was not checked: %v", name, err)
 	case mount.Verdict == restartcheck.Refused:

@@ -23,7 +23,7 @@ func examineFour(change func(*v1alpha1.ValidatorNetwork)) *examination {
 	change(n)
 	s := &step.Session{}
 	s.Clients = &kube.Clients{Namespace: n.Namespace, Kube: fake.NewSimpleClientset()}
-	return &examination{session: s, network: n, order: roster.LayoutOf(n)}
+	return &examination{session: s, network: n, layout: roster.LayoutOf(n)}
 }
 
 func TestTheFixForAMissingCandidate(t *testing.T) {

@@ -16,11 +16,11 @@ import (
 // or another network. A node that starts with such a copy would double-sign.
 func (e *examination) checkMovedKeys(ctx context.Context) {
 	const check = "moved keys"
-	order, forbiddenLocations := roster.LayoutOf(e.network), keycopy.ForbiddenLocations(e.network)
+	layout, forbiddenLocations := roster.LayoutOf(e.network), keycopy.ForbiddenLocations(e.network)
 	if len(forbiddenLocations) == 0 {
 		return
 	}
-	found := keycopy.Search{Clients: e.session.Clients, Order: order}.FindCopies(ctx, forbiddenLocations)
+	found := keycopy.Search{Clients: e.session.Clients, Order: layout}.FindCopies(ctx, forbiddenLocations)
 	checksBefore := len(e.checks)
 	for _, keyCopy := range found.Copies {
 		editSecret := inCluster(keyCopy.Cluster, e.kubectlCommand("edit secret %s", keyCopy.Secret))

@@ -39,13 +39,13 @@ func (e *examination) checkNetwork(ctx context.Context, networkName string) bool
 		e.network = nil
 		return false
 	}
-	e.order = roster.LayoutOf(e.network)
+	e.layout = roster.LayoutOf(e.network)
 	if err := e.session.UseNetwork(e.network); err != nil {
 		e.reportError(check, err, e.editNetworkCommand())
 		return false
 	}
-	if order, err := e.session.Workload.Layout(ctx); err == nil { // an error is ignored here, because checkWorkloads reports it
-		e.order = order
+	if layout, err := e.session.Workload.Layout(ctx); err == nil { // an error is ignored here, because checkWorkloads reports it
+		e.layout = layout
 	}
 	e.report(check, OK, "%s/%s has %d desired validators on chain %s", e.network.Namespace,
 		e.network.Name, e.desiredCount(), e.network.Spec.Chain.ChainID)
@@ -65,7 +65,7 @@ func (e *examination) desiredOrdinals() []int {
 	if e.network == nil {
 		return nil
 	}
-	all, _ := e.order.ValidatorsForCount(e.desiredCount()) // checkWorkloads reports a spec with too few names
+	all, _ := e.layout.ValidatorsForCount(e.desiredCount()) // checkWorkloads reports a spec with too few names
 	return all
 }
 
@@ -77,15 +77,15 @@ func (e *examination) checkWorkloads(ctx context.Context) {
 		e.reportError(check, err, e.kubectlCommand("get statefulsets,pods"))
 		return
 	}
-	e.workloads, e.order = listed, listed.Layout // this layout also has the pods that label selectors have matched
+	e.workloads, e.layout = listed, listed.Layout // this layout also has the pods that label selectors have matched
 	var problems []string
-	if _, err := e.order.ValidatorsForCount(e.desiredCount()); err != nil {
+	if _, err := e.layout.ValidatorsForCount(e.desiredCount()); err != nil {
 		problems = append(problems, err.Error())
 	}
 	workloadName := "the validators' workloads"
 	if set := listed.SharedStatefulSet; set != nil {
 		workloadName = "StatefulSet " + set.Name
-		if replicaCount := e.order.ValidatorCountForReplicas(workload.Replicas(set)); replicaCount != e.desiredCount() {
+		if replicaCount := e.layout.ValidatorCountForReplicas(workload.Replicas(set)); replicaCount != e.desiredCount() {
 			problems = append(problems, fmt.Sprintf("%s is scaled to %d, but the desired count is %d", workloadName, replicaCount, e.desiredCount()))
 		}
 	}
@@ -97,9 +97,9 @@ func (e *examination) checkWorkloads(ctx context.Context) {
 	notCreated := e.checkPodCreation(ctx, check)
 	var findings []census.Finding
 	for _, ordinal := range toCheck.Without(notCreated) {
-		finding := census.FindingSubject{Network: e.network, Order: e.order, Ordinal: ordinal, Pod: listed.ByOrdinal[ordinal].Pod}.PodFinding(time.Now())
+		finding := census.FindingSubject{Network: e.network, Order: e.layout, Ordinal: ordinal, Pod: listed.ByOrdinal[ordinal].Pod}.PodFinding(time.Now())
 		if finding.Reason == census.ReasonPodMissing {
-			finding.Message = cmp.Or(listed.ByOrdinal[ordinal].NoPodReason, e.order.PodName(ordinal)+" does not exist")
+			finding.Message = cmp.Or(listed.ByOrdinal[ordinal].NoPodReason, e.layout.PodName(ordinal)+" does not exist")
 		}
 		// PodFinding examines only the pod, and returns ReasonNotSigning if the pod has no problem.
 		if finding.Reason != census.ReasonNotSigning {

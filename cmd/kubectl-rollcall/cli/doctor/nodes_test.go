@@ -31,7 +31,7 @@ func withSentry(t *testing.T) *examination {
 		require.NoError(t, api.Tracker().Add(set))
 		u.ByOrdinal[o] = workload.NodeState{ExpectsPod: true}
 	}
-	return &examination{session: &step.Session{Now: time.Now, Collector: census.Collector{Clients: &kube.Clients{Kube: api}, Network: n}}, network: n, order: u.Layout, workloads: u}
+	return &examination{session: &step.Session{Now: time.Now, Collector: census.Collector{Clients: &kube.Clients{Kube: api}, Network: n}}, network: n, layout: u.Layout, workloads: u}
 }
 
 func TestAResyncThatItsJobWouldRefuseIsReported(t *testing.T) {
@@ -59,7 +59,7 @@ func TestOnlyAFollowerWithAStakeFailsTheCheck(t *testing.T) {
 	for want, node := range map[Result]*chain.Node{Warning: nil, Failed: {Address: "AA"}} {
 		x := withSentry(t)
 		x.checkFollowers(&census.Census{
-			NodeStates: x.workloads, ConsensusSet: chain.Set{Members: []chain.SetMember{{Address: "AA"}}}, AuxiliaryNodes: []census.Validator{{Ordinal: x.order.Followers()[0], Node: node}},
+			NodeStates: x.workloads, ConsensusSet: chain.Set{Members: []chain.SetMember{{Address: "AA"}}}, AuxiliaryNodes: []census.Validator{{Ordinal: x.layout.Followers()[0], Node: node}},
 		})
 		require.Len(t, x.checks, 1)
 		require.Equal(t, want, x.checks[0].Result)

@@ -27,16 +27,16 @@ func (e *examination) checkOperatorKeys(ctx context.Context, validators []keys.V
 	for _, validatorKeys := range validators {
 		switch err := e.validateOperatorKey(ctx, validatorKeys); {
 		case errors.Is(err, census.ErrNoOperatorKey):
-			namesWithoutKey = append(namesWithoutKey, e.order.Name(validatorKeys.Ordinal))
+			namesWithoutKey = append(namesWithoutKey, e.layout.Name(validatorKeys.Ordinal))
 		case apierrors.IsForbidden(err):
-			e.report(check, Unknown, "you do not have permission to read Secret %s", e.operatorSecret(validatorKeys.Ordinal))
+			e.report(check, Unknown, "you do not have permission to read Secret %s", e.operatorSecretName(validatorKeys.Ordinal))
 			return
 		case err != nil:
-			e.reportError(check, err, e.kubectlCommandFor(validatorKeys.Ordinal, "edit secret %s", e.operatorSecret(validatorKeys.Ordinal)))
+			e.reportError(check, err, e.kubectlCommandFor(validatorKeys.Ordinal, "edit secret %s", e.operatorSecretName(validatorKeys.Ordinal)))
 		}
 	}
 	if len(namesWithoutKey) > 0 {
-		first, _ := e.order.Ordinal(namesWithoutKey[0])
+		first, _ := e.layout.Ordinal(namesWithoutKey[0])
 		e.reportWithFix(check, Absent, remedy.New("when needed, set spec.keys.offline or run: %s", e.storeOperatorKeyCommand(first)),
 			"not in the cluster for %s, so an unstake or unjail of these validators would fail", fault.JoinNames(namesWithoutKey))
 	}
@@ -64,19 +64,19 @@ func (e *examination) validateOperatorKey(ctx context.Context, validatorKeys key
 		otherOperator := staked && entry.Operator != "" && entry.Operator != identity.Operator
 		if entry.Address == identity.Address && (otherOperator || unstakedWithPower) {
 			return fault.New(fault.Config, "the operator key of %s belongs to %s, which does not operate this validator",
-				e.order.Name(validatorKeys.Ordinal), identity.Operator)
+				e.layout.Name(validatorKeys.Ordinal), identity.Operator)
 		}
 	}
 	return nil
 }
 
-func (e *examination) operatorSecret(ordinal int) string {
+func (e *examination) operatorSecretName(ordinal int) string {
 	return cmp.Or(census.OperatorSecretName(e.network, ordinal), census.SecretName(e.network, ordinal))
 }
 
 // storeOperatorKeyCommand returns the command that adds an operator key to a Secret, and keeps the Secret's other entries.
 func (e *examination) storeOperatorKeyCommand(ordinal int) remedy.Advice {
 	return remedy.Kubectl("create secret generic %s --from-file=%s=FILE --dry-run=client -o yaml",
-		e.operatorSecret(ordinal), e.order.ExpandPlaceholders(adapters.OperatorEntry(e.network.Spec), ordinal)).
-		PipedTo("kubectl apply --server-side --field-manager=operator-key -f -").InNamespace(e.network.Namespace).InCluster(e.order.Cluster(ordinal)).Advice()
+		e.operatorSecretName(ordinal), e.layout.ExpandPlaceholders(adapters.OperatorEntry(e.network.Spec), ordinal)).
+		PipedTo("kubectl apply --server-side --field-manager=operator-key -f -").InNamespace(e.network.Namespace).InCluster(e.layout.Cluster(ordinal)).Advice()
 }

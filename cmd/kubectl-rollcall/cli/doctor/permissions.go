@@ -102,7 +102,7 @@ func (e *examination) permissionsByAccount(ctx context.Context) (map[string]*req
 	}
 	var networkPermissions []permission
 	if e.network != nil {
-		networkPermissions = expandRules(rbac.RulesForValidators(e.network, e.order, e.affectedOrdinals()))
+		networkPermissions = expandRules(rbac.RulesForValidators(e.network, e.layout, e.affectedOrdinals()))
 	}
 	dirs, budgets := e.installedComponents(ctx)
 	accounts := map[string]*requiredPermissions{}
@@ -209,7 +209,7 @@ func (e *examination) affectedOrdinals() []int {
 		ordinals = slices.AppendSeq(ordinals, maps.Keys(e.workloads.Pods()))
 	}
 	slices.Sort(ordinals)
-	return e.order.NodesOf(ordinals).Union(nil)
+	return e.layout.NodesOf(ordinals).Union(nil)
 }
 
 // adviceForMissingAccount returns the advice for a missing ServiceAccount of Rollcall's Workflows and Jobs.

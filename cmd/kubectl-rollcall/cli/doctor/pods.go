@@ -88,7 +88,7 @@ func (e *examination) helperPods(ctx context.Context) ([]plannedPod, error) {
 		return nil, nil
 	}
 	nodePods := e.workloads.Pods()
-	ordinals := slices.DeleteFunc(slices.Sorted(maps.Keys(nodePods)), e.order.LacksPodTemplate)
+	ordinals := slices.DeleteFunc(slices.Sorted(maps.Keys(nodePods)), e.layout.LacksPodTemplate)
 	if len(ordinals) == 0 {
 		return nil, nil
 	}
@@ -123,7 +123,7 @@ func (e *examination) helperSettings(ctx context.Context) (helperpod.Settings, e
 
 // resyncPod returns the pod of a validator's resync Job. It returns nil if a resync with the default flags would create no Job.
 func (e *examination) resyncPod(ctx context.Context, ordinal int) *corev1.PodTemplateSpec {
-	set, err := workload.StatefulSetOf(ctx, e.session.Clients, e.order, ordinal)
+	set, err := workload.StatefulSetOf(ctx, e.session.Clients, e.layout, ordinal)
 	if err != nil {
 		return nil
 	}

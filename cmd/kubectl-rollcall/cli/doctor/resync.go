@@ -24,7 +24,7 @@ func (e *examination) checkResync(ctx context.Context) {
 	for _, ordinal := range e.workloads.ExpectedNodes() {
 		prediction, needsJob := capability.PredictResync(ctx, checker, ordinal)
 		if needsJob {
-			namesNeedingJob = append(namesNeedingJob, e.order.Name(ordinal))
+			namesNeedingJob = append(namesNeedingJob, e.layout.Name(ordinal))
 		}
 		if prediction.Reason == "" {
 			continue
@@ -32,7 +32,7 @@ func (e *examination) checkResync(ctx context.Context) {
 		if namesByFix[prediction.Advice] == nil {
 			predictions = append(predictions, prediction)
 		}
-		namesByFix[prediction.Advice] = append(namesByFix[prediction.Advice], e.order.Name(ordinal))
+		namesByFix[prediction.Advice] = append(namesByFix[prediction.Advice], e.layout.Name(ordinal))
 	}
 	for _, prediction := range predictions {
 		switch names := strings.Join(namesByFix[prediction.Advice], ", "); prediction.Support {

@@ -18,7 +18,7 @@ const witnessesCheck = "witnesses"
 func (e *examination) checkWitnesses(observed *census.Census) {
 	var problems, unqueried []string
 	witnesses := slices.DeleteFunc(slices.Clone(observed.Witnesses), func(w census.Witness) bool {
-		return slices.ContainsFunc(e.order.Followers(), func(ordinal int) bool { return census.Endpoint(e.network, ordinal) == w.Endpoint })
+		return slices.ContainsFunc(e.layout.Followers(), func(ordinal int) bool { return census.Endpoint(e.network, ordinal) == w.Endpoint })
 	})
 	for _, w := range witnesses {
 		switch problem := observed.WitnessProblem(w); {

@@ -51,14 +51,14 @@ func listClaims(ctx context.Context, s *step.Session, sets []nodeWorkload) (clai
 
 // claimPattern matches the names of the workloads' claims, at any pod ordinal. It includes the claims of
 // StatefulSets that do not exist yet, because a scale-up creates those as copies of an existing StatefulSet.
-func claimPattern(order roster.Layout, sets []nodeWorkload) *regexp.Regexp {
+func claimPattern(layout roster.Layout, sets []nodeWorkload) *regexp.Regexp {
 	var patterns []string
 	for _, set := range sets {
 		for _, name := range set.namedClaims() {
 			patterns = append(patterns, regexp.QuoteMeta(name))
 		}
 		for _, template := range set.Spec.VolumeClaimTemplates {
-			for w := range order.Workloads() {
+			for w := range layout.Workloads() {
 				patterns = append(patterns, regexp.QuoteMeta(template.Name+"-"+w.Name)+`-\d+`)
 			}
 		}

@@ -36,17 +36,17 @@ type resyncRequest struct {
 }
 
 // readWorkloads returns the StatefulSets and Deployments that exist, including those without replicas.
-func readWorkloads(ctx context.Context, s *step.Session, order roster.Layout) (sets []nodeWorkload, _ error) {
-	existing, err := workload.FencingRecords(ctx, s.Clients, order)
+func readWorkloads(ctx context.Context, s *step.Session, layout roster.Layout) (sets []nodeWorkload, _ error) {
+	existing, err := workload.FencingRecords(ctx, s.Clients, layout)
 	if err != nil {
 		return nil, err
 	}
-	ordinalOf := order.Workloads()
+	ordinalOf := layout.Workloads()
 	for _, w := range slices.SortedFunc(maps.Keys(existing), roster.Workload.Compare) {
-		if !order.HasPodTemplate(ordinalOf[w]) {
+		if !layout.HasPodTemplate(ordinalOf[w]) {
 			continue
 		}
-		set, err := workload.StatefulSetOf(ctx, s.Clients, order, ordinalOf[w])
+		set, err := workload.StatefulSetOf(ctx, s.Clients, layout, ordinalOf[w])
 		if err != nil {
 			return nil, err
 		}
@@ -101,6 +101,6 @@ func (p *Plan) cleanWorkloads(ctx context.Context, s *step.Session) error {
 			return kube.WrapAPIError(err, "patch", "configmaps", clients.Namespace, request.configMap)
 		}
 	}
-	_, err := s.Workload.Apply(ctx, p.workloadEdits, s.WorkloadChange())
+	_, err := s.Workload.Apply(ctx, p.workloadEdits, s.WorkloadWriteAuth())
 	return err
 }

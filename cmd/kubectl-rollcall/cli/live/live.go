@@ -50,7 +50,7 @@ func Taker(ctx context.Context, s *step.Session, n *v1alpha1.ValidatorNetwork) (
 	}
 	slices.Sort(ready)
 	slices.Sort(others)
-	return board.NewProxiedCensusTaker(s.Clients, n, slices.Concat(ready, others))
+	return board.NewProxiedCollector(s.Clients, n, slices.Concat(ready, others))
 }
 
 // Census takes a census from outside the cluster.

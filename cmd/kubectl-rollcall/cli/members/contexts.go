@@ -73,7 +73,7 @@ func (c Contexts) Reach(ctx context.Context, n *v1alpha1.ValidatorNetwork) (stri
 
 func (c Contexts) reachesMajority(ctx context.Context, names []string) bool {
 	errs := mapConcurrently(names, func(name string) error {
-		_, err := c.clients(name).Dynamic.Resource(v1alpha1.NetworkResource).Namespace(c.Own.Namespace).
+		_, err := c.clientsForMember(name).Dynamic.Resource(v1alpha1.NetworkResource).Namespace(c.Own.Namespace).
 			List(ctx, metav1.ListOptions{Limit: 1})
 		return err
 	})
@@ -88,13 +88,13 @@ func (c Contexts) Clients(selectedName string, names []string) map[string]*kube.
 		if name == selectedName {
 			all[name] = c.Own
 		} else {
-			all[name] = c.clients(name)
+			all[name] = c.clientsForMember(name)
 		}
 	}
 	return all
 }
 
-func (c Contexts) clients(name string) *kube.Clients {
+func (c Contexts) clientsForMember(name string) *kube.Clients {
 	m, err := c.open(name)
 	if err != nil {
 		return kube.NewFailingClients(err, c.Own.Namespace)

@@ -30,8 +30,8 @@ type Fault struct {
 type Rule func(*http.Request) *Fault
 
 var (
-	errLost    = errors.New("injected: connection lost before the response")
-	errRefused = errors.New("injected: connection refused")
+	errResponseLost = errors.New("injected: connection lost before the response")
+	errRefused      = errors.New("injected: connection refused")
 )
 
 // FaultyTransport is a fault-injecting transport between one client and one API server.
@@ -98,7 +98,7 @@ func (n *FaultyTransport) injectFault(r *http.Request, injected *Fault) (*http.R
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), detachedRequestTimeout)
 		resp, err := n.next.RoundTrip(r.Clone(ctx))
 		if err == nil && (injected.DropResponse || !sleep(r, injected.ResponseDelay)) {
-			err = errLost
+			err = errResponseLost
 			_ = resp.Body.Close()
 		}
 		if err != nil {

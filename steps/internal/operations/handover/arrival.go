@@ -11,7 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/internal/step/admission"
+	"github.com/rollcall-dev/rollcall/internal/step/precondition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/membership"
 )
@@ -32,7 +32,7 @@ func (m *keyHandover) runArrival(ctx context.Context) (step.Result, error) {
 			return step.Result{}, err
 		}
 		releaseInSource := remedy.Handover("NAME").WithParameter(operation.ParamSide, "out").WithoutCallerFlags()
-		secondStage := remedy.Handover(name).WithParameter(operation.ParamSide, "in").WithParameter(operation.ParamFloor, "N")
+		secondStage := remedy.Handover(name).WithParameter(operation.ParamSide, "in").WithParameter(operation.ParamMinSigningHeight, "N")
 		return step.ResultWithAdvice(remedy.New(
 			"%s runs with a temporary key and is synced; release the key in the source network (%s), put it into the Secret, then run in this network: %s",
 			displayName, releaseInSource, secondStage)), nil
@@ -42,7 +42,7 @@ func (m *keyHandover) runArrival(ctx context.Context) (step.Result, error) {
 	// If the validator has a StatefulSet of its own, make sure that it is scaled up. The key might have left this
 	// network earlier, in which case the periodic reconciliation might have scaled the StatefulSet to zero.
 	if m.session.Layout.HasNamedValidators() {
-		if err := gate.StartNode(ctx, m.session, admission.Move, m.Ordinal); err != nil {
+		if err := gate.StartNode(ctx, m.session, precondition.Move, m.Ordinal); err != nil {
 			return step.Result{}, err
 		}
 	}

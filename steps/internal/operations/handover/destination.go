@@ -9,8 +9,8 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
@@ -28,7 +28,7 @@ import (
 // node in the source cluster has stopped. sourceState is the observed state of the pods and the chain, in which the
 // validator is represented by its node in the source cluster. move is the status record that describes the move.
 func checkDestination(ctx context.Context, s *step.Session, sourceState *census.Census, ordinal int, move *v1alpha1.Transition) error {
-	if control.Disabled("move-destination") {
+	if guardswitch.DisabledByTest("move-destination") {
 		return nil
 	}
 	destination, err := sessionInCluster(s, ordinal, move.ToCluster)

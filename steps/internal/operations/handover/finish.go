@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
@@ -39,7 +39,7 @@ func Finish(ctx context.Context, s *step.Session, runner *restart.Runner, batch 
 		// The key is arriving from another network, and the pod has not been restarted with it yet. The earlier run's
 		// double-sign check is out of date by now, so the user must repeat the command.
 		repeat := remedy.Handover(h.session.Layout.Name(ordinal)).WithParameter(operation.ParamSide, "in").
-			WithParameter(operation.ParamFloor, pending.MinSigningHeight)
+			WithParameter(operation.ParamMinSigningHeight, pending.MinSigningHeight)
 		return step.NeedsUser(roster.Ordinals{ordinal},
 			fault.New(fault.Refused, "%s has not been restarted with its key", h.session.Layout.DisplayName(ordinal)).WithAdvice("run: %s", repeat))
 	case gate.OldPodStillExists(current, pending):
@@ -61,7 +61,7 @@ func (h *Handover) AwaitsRelease(ordinal int, current workload.NodeState) bool {
 	pending := h.PendingTransition(ordinal)
 	keyRemoved := pending.AwaitsRelease() && pending.Side != plan.SideIn
 	return keyRemoved && pending.Stalled == "" &&
-		!gate.OldPodStillExists(current, pending) && !control.Disabled("handover-in-upgrade")
+		!gate.OldPodStillExists(current, pending) && !guardswitch.DisabledByTest("handover-in-upgrade")
 }
 
 // ResumeRelease continues a handover for which AwaitsRelease is true, until the new signer may start.

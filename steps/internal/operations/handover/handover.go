@@ -35,7 +35,7 @@ func New(s *step.Session, runner *restart.Runner) *Handover {
 
 // Run carries out the plan that the plan step has recorded in the status. releaseTimeout bounds the wait for the
 // previous signer to stop.
-func Run(ctx context.Context, s *step.Session, timeouts readiness.Patience, releaseTimeout step.WaitLimit) (step.Result, error) {
+func Run(ctx context.Context, s *step.Session, timeouts readiness.Timeouts, releaseTimeout step.WaitLimit) (step.Result, error) {
 	recorded, err := plan.FromStatus(s.Network.Status.LastOperation)
 	if err != nil {
 		return step.Result{}, err

@@ -14,7 +14,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/internal/step/admission"
+	"github.com/rollcall-dev/rollcall/internal/step/precondition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
@@ -201,7 +201,7 @@ func writeClusterToSpec(ctx context.Context, s *step.Session, ordinal int) error
 // stopChainNode scales the validator's StatefulSet in the cluster of session s to zero, once the chain keeps its quorum
 // without the validator. It waits until the pod is gone.
 func (m clusterMove) stopChainNode(ctx context.Context, s *step.Session) error {
-	err := gate.New(s, m.Timeouts).Stop(ctx, gate.StopRequest{Purpose: admission.Move, Nodes: roster.Ordinals{m.ordinal}, ScaleToZero: true})
+	err := gate.New(s, m.Timeouts).Stop(ctx, gate.StopRequest{Purpose: precondition.Move, Nodes: roster.Ordinals{m.ordinal}, ScaleToZero: true})
 	if err != nil {
 		return err
 	}

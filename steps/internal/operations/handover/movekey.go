@@ -7,15 +7,15 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/internal/step/admission"
+	"github.com/rollcall-dev/rollcall/internal/step/precondition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
@@ -56,7 +56,7 @@ func (m clusterMove) releaseSourceKey(ctx context.Context, timeout step.WaitLimi
 			}
 			return step.Done(), nil
 		})
-	if err != nil && !control.Disabled("move-to-lost-cluster") {
+	if err != nil && !guardswitch.DisabledByTest("move-to-lost-cluster") {
 		return m.needsUser(err, remedy.FixNode.WithText("restore the destination").Advice())
 	}
 	pending.MinSigningHeight = height
@@ -144,7 +144,7 @@ func (m clusterMove) startDestinationWithKey(ctx context.Context, timeout step.W
 		return err
 	}
 	if !destination.ExpectsPod { // the StatefulSet is scaled to zero
-		if err := gate.StartNode(ctx, m.session, admission.Move, m.ordinal); err != nil {
+		if err := gate.StartNode(ctx, m.session, precondition.Move, m.ordinal); err != nil {
 			return err
 		}
 	}
@@ -161,7 +161,7 @@ func (m clusterMove) awaitKey(ctx context.Context) error {
 	var readErr error
 	err := m.session.WaitOnBlocks(ctx, "the key", timeout, m.Timeouts.ReadyPoll,
 		func(ctx context.Context, blockMonitor *step.BlockMonitor) (step.PollResult, error) {
-			address, publicKeyOnly, err := admission.ReadSecretKey(ctx, m.session, m.ordinal)
+			address, publicKeyOnly, err := precondition.ReadSecretKey(ctx, m.session, m.ordinal)
 			readErr = err
 			if err == nil && !publicKeyOnly && address == m.PendingTransition(m.ordinal).ToKey {
 				return step.Done(), nil
@@ -205,7 +205,7 @@ func (m clusterMove) awaitSafeStart(ctx context.Context, timeout step.WaitLimit)
 			case pending.FromCluster == pending.ToCluster && observed.IsHalted():
 				// The move was cancelled, so the key has never left. A halted chain has no new blocks to check for votes.
 				return step.Done(), nil
-			case !admission.HasNoRecentVotes(ctx, m.session, observed, pending.ToKey, plan.UnsignedBlocksBeforeHandover) && !control.Disabled("move-silence"):
+			case !precondition.HasNoRecentVotes(ctx, m.session, observed, pending.ToKey, plan.UnsignedBlocksBeforeHandover) && !guardswitch.DisabledByTest("move-silence"):
 				return step.Waitingf("the key of %s to be silent for %d blocks", observed.DisplayName(m.ordinal), plan.UnsignedBlocksBeforeHandover), nil
 			}
 			if refusal := plan.CheckNonSigningRestart(observed, *validator); refusal != nil {

@@ -5,12 +5,12 @@ import (
 	"context"
 
 	"github.com/rollcall-dev/rollcall/internal/census"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/internal/step/admission"
+	"github.com/rollcall-dev/rollcall/internal/step/precondition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
@@ -39,7 +39,7 @@ func (m clusterMove) switchNodes(ctx context.Context) (sourceStopped bool, err e
 	})
 	// If the source is unreachable, continue without stopping it. That cluster might be lost, and a move that stayed
 	// pending would block the operation that replaces its other validators.
-	if _, reachable := m.sourceState(ctx, source); err == nil && reachable {
+	if _, reachable := m.isSourceStopped(ctx, source); err == nil && reachable {
 		err = m.stopChainNode(ctx, source)
 	}
 	if err == nil {
@@ -53,15 +53,15 @@ func (m clusterMove) switchNodes(ctx context.Context) (sourceStopped bool, err e
 		})
 	}
 	failed := fault.HasCode(err, fault.TimedOut) || fault.HasCode(err, fault.Refused)
-	if ctx.Err() == nil && failed && !control.Disabled("move-rollback") {
+	if ctx.Err() == nil && failed && !guardswitch.DisabledByTest("move-rollback") {
 		return false, m.rollBack(ctx, err)
 	}
-	sourceStopped, _ = m.sourceState(ctx, source)
+	sourceStopped, _ = m.isSourceStopped(ctx, source)
 	return sourceStopped, err
 }
 
-// sourceState reports whether the source has no pod, and whether its cluster could be read.
-func (m clusterMove) sourceState(ctx context.Context, source *step.Session) (stopped, reachable bool) {
+// isSourceStopped reports whether the source has no pod, and whether its cluster could be read.
+func (m clusterMove) isSourceStopped(ctx context.Context, source *step.Session) (stopped, reachable bool) {
 	workloads, err := source.Workload.List(ctx)
 	return err == nil && workloads.ByOrdinal[m.ordinal].Pod == nil, err == nil
 }
@@ -103,7 +103,7 @@ func (m clusterMove) rollBack(ctx context.Context, cause error) error {
 
 // restartSource starts the source's chain node after a move was cancelled.
 func (m clusterMove) restartSource(ctx context.Context) error {
-	err := gate.StartNode(ctx, m.session, admission.Move, m.ordinal)
+	err := gate.StartNode(ctx, m.session, precondition.Move, m.ordinal)
 	if fault.HasCode(err, fault.Refused) {
 		return m.needsUser(err, remedy.RemovePrivateKey.WithText("replace the private key with its public key").Advice())
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/internal/step/admission"
+	"github.com/rollcall-dev/rollcall/internal/step/precondition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
 	"github.com/rollcall-dev/rollcall/steps/internal/planning"
@@ -198,7 +198,7 @@ func canResumeHandover(ctx context.Context, s *step.Session, observed *census.Ce
 		return true
 	}
 	blocksSinceRelease := countCommitsAbove(observed, unfinished.MinSigningHeight)
-	return blocksSinceRelease <= maxResumeBlocks && admission.HasNoRecentVotes(ctx, s, observed, validator.Identity.Address, blocksSinceRelease)
+	return blocksSinceRelease <= maxResumeBlocks && precondition.HasNoRecentVotes(ctx, s, observed, validator.Identity.Address, blocksSinceRelease)
 }
 
 // countCommitsAbove returns the number of commits above a height.

@@ -19,7 +19,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/internal/step/admission"
+	"github.com/rollcall-dev/rollcall/internal/step/precondition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/membership"
 	"github.com/rollcall-dev/rollcall/steps/internal/planning"
@@ -83,10 +83,10 @@ func planArrival(ctx context.Context, s *step.Session, secretKeys keys.Validator
 // checkArrivalRestart checks that the pod may be restarted to get the staked key.
 func checkArrivalRestart(ctx context.Context, s *step.Session, workloads *workload.NodeStates, ordinal int) error {
 	intended := gate.NewTransition(v1alpha1.TransitionHandover, 0, workloads.ByOrdinal[ordinal])
-	return admission.CheckAll(ctx, admission.Subject{
-		Session: s, Ordinal: ordinal, Purpose: admission.KeyChange, Action: admission.Replace, Units: workloads, Revision: intended.ToRevision,
+	return precondition.CheckAll(ctx, precondition.Subject{
+		Session: s, Ordinal: ordinal, Purpose: precondition.KeyChange, Action: precondition.Replace, NodeStates: workloads, Revision: intended.ToRevision,
 		PlannedTransition: intended,
-		Plan:              &admission.Plan{Restart: gate.RestartCheckInput(ordinal, intended, restartcheck.SchedulingCheck), RevisionChecked: true},
+		Plan:              &precondition.Plan{Restart: gate.RestartCheckInput(ordinal, intended, restartcheck.SchedulingCheck), RevisionChecked: true},
 	})
 }
 
@@ -243,7 +243,7 @@ func checkStakedKey(
 	// A release waits for plan.UnsignedBlocksBeforeHandover blocks without a vote, so a key that has voted more
 	// recently was not released.
 	blocksToCheck := min(max(countCommitsAbove(observed, arrival.MinSigningHeight), plan.UnsignedBlocksBeforeHandover), maxResumeBlocks)
-	if !admission.HasNoRecentVotes(ctx, s, observed, id.Address, blocksToCheck) {
+	if !precondition.HasNoRecentVotes(ctx, s, observed, id.Address, blocksToCheck) {
 		return arrival, fault.New(fault.Refused, "the key of %s may have signed since block %d: starting it here could double-sign",
 			displayName, max(1, min(arrival.MinSigningHeight, observed.Height-plan.UnsignedBlocksBeforeHandover))).
 			WithAdvice("%s now, because a restart of the pod would load this key; %s, then get a new minimum signing height in the source network: %s",

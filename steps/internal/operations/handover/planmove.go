@@ -17,7 +17,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/internal/step/admission"
+	"github.com/rollcall-dev/rollcall/internal/step/precondition"
 	"github.com/rollcall-dev/rollcall/internal/transition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
@@ -60,7 +60,7 @@ func planClusterMove(ctx context.Context, s *step.Session, request Request, ordi
 	if err := planning.RecordPlan(ctx, s, movePlan); err != nil {
 		return step.Result{}, err
 	}
-	recorder := clusterMove{Handover: New(s, restart.New(s, readiness.Patience{})), ordinal: ordinal}
+	recorder := clusterMove{Handover: New(s, restart.New(s, readiness.Timeouts{})), ordinal: ordinal}
 	if err := recorder.recordTransition(ctx, next); err != nil {
 		return step.Result{}, err
 	}
@@ -183,7 +183,7 @@ func checkSource(ctx context.Context, s *step.Session, observed *census.Census, 
 	if err := observed.RequireOtherObserver(ordinal, observed.DisplayName(ordinal)+" has stopped in cluster "+next.FromCluster); err != nil {
 		return err
 	}
-	if err := gate.CheckPlannedScaling(ctx, s, observed.NodeStates, admission.Move, admission.Stop, roster.Ordinals{ordinal}); err != nil {
+	if err := gate.CheckPlannedScaling(ctx, s, observed.NodeStates, precondition.Move, precondition.Stop, roster.Ordinals{ordinal}); err != nil {
 		return err
 	}
 	if gate.OldPodStillExists(source, next) { // the pod has yet to be restarted

@@ -7,15 +7,15 @@ import (
 	"time"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/internal/step/admission"
+	"github.com/rollcall-dev/rollcall/internal/step/precondition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
@@ -81,7 +81,7 @@ func (h *Handover) releaseKey(
 func (h *Handover) restartWithoutKey(ctx context.Context, ordinal int) error {
 	ordinals := roster.Ordinals{ordinal}
 	h.session.Log.Info("restarting " + h.JoinNames(ordinals) + " without its private key")
-	err := h.Stop(ctx, gate.StopRequest{Purpose: admission.KeyChange, Nodes: ordinals})
+	err := h.Stop(ctx, gate.StopRequest{Purpose: precondition.KeyChange, Nodes: ordinals})
 	if fault.HasCode(err, fault.Refused) { // the validator still signs
 		_, cancelErr := h.DropUnstartedTransitions(ctx, ordinals)
 		err = errors.Join(err, cancelErr)
@@ -110,7 +110,7 @@ func (h *Handover) awaitRelease(ctx context.Context, ordinal int, timeout step.W
 // releasedMessage is the result of a handover in the source network.
 func releasedMessage(displayName string, height int64) remedy.Advice {
 	return remedy.New("%s released its key at height %d: put the key into the destination network's Secret, then run in that network: %s",
-		displayName, height, remedy.Handover("NAME").WithParameter(operation.ParamSide, "in").WithParameter(operation.ParamFloor, height).WithoutCallerFlags())
+		displayName, height, remedy.Handover("NAME").WithParameter(operation.ParamSide, "in").WithParameter(operation.ParamMinSigningHeight, height).WithoutCallerFlags())
 }
 
 // releaseCommand returns the command that repeats a validator's pending handover.
@@ -138,7 +138,7 @@ func (h *Handover) awaitSignerStopped(ctx context.Context, ordinal int, timeout 
 			// ready.
 			podActions.StartDelayedPodsOf = observed.NodeStates
 			validator, displayName := observed.Get(ordinal), observed.DisplayName(ordinal)
-			if validator.Pod != nil && string(validator.Pod.UID) == pending.Pod && !control.Disabled("handover-silence") {
+			if validator.Pod != nil && string(validator.Pod.UID) == pending.Pod && !guardswitch.DisabledByTest("handover-silence") {
 				return step.Waiting("pod " + validator.Pod.Name + " to be gone"), nil
 			}
 			if pending.Pod != "" && h.HasAccidentalRevision(ordinal, observed.NodeStates.ByOrdinal[ordinal]) {
@@ -146,7 +146,7 @@ func (h *Handover) awaitSignerStopped(ctx context.Context, ordinal int, timeout 
 			}
 			// If no validator of this network is synced, the blocks are read from a non-validator node or from a third
 			// party's node (a witness). Such a node might lag behind the chain.
-			if len(roster.WithoutFollowers(observed.SyncedNodes())) == 0 && !control.Disabled("witness-lag") {
+			if len(roster.WithoutFollowers(observed.SyncedNodes())) == 0 && !guardswitch.DisabledByTest("witness-lag") {
 				tracker.adjustForLag(observed.Commits, observed.Height, h.session.Now())
 			}
 			tracker.observe(observed.Commits, validator.Identity.Address, observed.Height)
@@ -159,7 +159,7 @@ func (h *Handover) awaitSignerStopped(ctx context.Context, ordinal int, timeout 
 				}
 				podHasNoKey = keyState.IsAssumedKeyless()
 			}
-			if tracker.votedAfterStop() && !control.Disabled("handover-silence") {
+			if tracker.votedAfterStop() && !guardswitch.DisabledByTest("handover-silence") {
 				return step.PollResult{}, fault.New(fault.Refused,
 					"the key of %s signed block %d, although its previous signer was gone at block %d: a new signer would double-sign",
 					displayName, tracker.lastVoteHeight, tracker.signerGoneHeight).
@@ -172,11 +172,11 @@ func (h *Handover) awaitSignerStopped(ctx context.Context, ordinal int, timeout 
 			if pending.Pod != "" {
 				blocksWithoutVote = min(blocksWithoutVote, int(max(0, observed.Height-pending.Height)))
 			}
-			if blocksLeft := plan.UnsignedBlocksBeforeHandover - blocksWithoutVote; blocksLeft > 0 && !control.Disabled("handover-silence") {
+			if blocksLeft := plan.UnsignedBlocksBeforeHandover - blocksWithoutVote; blocksLeft > 0 && !guardswitch.DisabledByTest("handover-silence") {
 				return step.Waitingf("the key of %s to be silent for %d blocks (%d so far)%s", displayName, plan.UnsignedBlocksBeforeHandover,
 					blocksWithoutVote, observed.WaitEstimateSuffix(blocksLeft)), nil
 			}
-			if tracker.mayBeLagging() {
+			if tracker.mightBeLagging() {
 				return step.Waiting("a witness to report a block from after the previous signer stopped"), nil
 			}
 			return step.DoneIf(podHasNoKey, "the new pod of "+displayName+" to report that it has no private key"), nil
@@ -198,7 +198,7 @@ func (h *Handover) restartWithKey(ctx context.Context, ordinal int) error {
 		return nil
 	}
 	h.session.Log.Info("restarting " + h.session.Layout.Name(ordinal) + ", which gets the key")
-	return h.Stop(ctx, gate.StopRequest{Purpose: admission.KeyChange, Nodes: roster.Ordinals{ordinal}})
+	return h.Stop(ctx, gate.StopRequest{Purpose: precondition.KeyChange, Nodes: roster.Ordinals{ordinal}})
 }
 
 // verifyNewSigner waits until the new signer signs, and completes the handover.
@@ -215,7 +215,7 @@ func (h *Handover) verifyNewSigner(ctx context.Context, ordinal int) error {
 			}
 			validator := observed.Get(ordinal)
 			replaced := validator.Pod != nil && string(validator.Pod.UID) != pending.Pod
-			if replaced && validator.Node != nil && !validator.Node.MayUseKey(pending.ToKey) {
+			if replaced && validator.Node != nil && !validator.Node.MightUseKey(pending.ToKey) {
 				return step.PollResult{}, step.NeedsUser(ordinals, fault.New(fault.Refused, "the new signer of %s has a different key: %s instead of %s",
 					displayName, validator.Node.Address, pending.ToKey).
 					WithAdvice("give the signer this validator's key, then run: %s", remedy.Handover(h.session.Layout.Name(ordinal))))

@@ -32,8 +32,8 @@ func (t *voteTracker) adjustForLag(commits []chain.Commit, height int64, now tim
 	}
 }
 
-// mayBeLagging reports whether the queried chain nodes might still lack blocks that the previous signer has signed.
-func (t *voteTracker) mayBeLagging() bool {
+// mightBeLagging reports whether the queried chain nodes might still lack blocks that the previous signer has signed.
+func (t *voteTracker) mightBeLagging() bool {
 	return !t.signerGoneTime.IsZero() && t.lastReadHeight <= t.signerGoneHeight+plan.MaxLateSignatureBlocks
 }
 

@@ -19,7 +19,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/internal/step/admission"
+	"github.com/rollcall-dev/rollcall/internal/step/precondition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
@@ -72,7 +72,7 @@ func deployerAdvice(secret *corev1.Secret) string {
 
 // secretHoldsPrivateKey reports whether a validator's Secret has the private key for its address in status.roster.
 func secretHoldsPrivateKey(ctx context.Context, s *step.Session, ordinal int) (bool, error) {
-	address, publicKeyOnly, err := admission.ReadSecretKey(ctx, s, ordinal)
+	address, publicKeyOnly, err := precondition.ReadSecretKey(ctx, s, ordinal)
 	return err == nil && !publicKeyOnly && address == network.RosterEntryOf(s.Network, ordinal).Address, err
 }
 
@@ -136,7 +136,7 @@ func fenceSource(ctx context.Context, s *step.Session, ordinal int) {
 
 // unfence removes the scheduling gate from a StatefulSet, so that the key can return to it.
 func unfence(ctx context.Context, s *step.Session, ordinal int) (removed bool, err error) {
-	return workload.Unfence(ctx, s.ClientsOf(ordinal), s.Layout.StatefulSetName(ordinal), s.WorkloadChange())
+	return workload.Unfence(ctx, s.ClientsOf(ordinal), s.Layout.StatefulSetName(ordinal), s.WorkloadWriteAuth())
 }
 
 // unfenceArrival calls unfence for a validator whose key arrives from another network, and returns the updated
@@ -150,7 +150,7 @@ func unfenceArrival(
 	}
 	removed, err := unfence(ctx, s, ordinal)
 	if err == nil && removed && startNode {
-		err = gate.StartNode(ctx, s, admission.Move, ordinal)
+		err = gate.StartNode(ctx, s, precondition.Move, ordinal)
 	}
 	if err != nil || !removed {
 		return workloads, err
@@ -161,7 +161,7 @@ func unfenceArrival(
 // checkNotFenced returns an error if the destination cannot start because an earlier move has fenced it.
 func checkNotFenced(ctx context.Context, s *step.Session, ordinal int) error {
 	statefulSet, err := workload.StatefulSetOf(ctx, s.Clients, s.Layout, ordinal)
-	if err != nil || !workload.HasFence(statefulSet) {
+	if err != nil || !workload.HasKeyMovedGate(statefulSet) {
 		return nil //nolint:nilerr // the caller refuses the node in any case
 	}
 	return fault.New(fault.Refused, "StatefulSet %s starts no pod, because an earlier move has left the scheduling gate %s",

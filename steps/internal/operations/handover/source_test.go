@@ -55,7 +55,7 @@ func TestAKeyThatIsBackInItsSecret(t *testing.T) {
 		v.Pod, v.ExpectsPod, v.PodRevision, v.Signs = nil, false, "", steptest.NeverSigns
 		s := f.Session(t, "alice")
 		require.NoError(t, f.Kube.Tracker().Add(&appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Name: "alice", Namespace: "test"}}))
-		require.NoError(t, workload.Fence(t.Context(), s.Clients, "alice", s.WorkloadChange()))
+		require.NoError(t, workload.Fence(t.Context(), s.Clients, "alice", s.WorkloadWriteAuth()))
 		s.Common.Operation, s.Common.Side = operation.Handover, step.SideIn
 		_, err := Plan(t.Context(), s, Request{Floor: steptest.StartHeight - 30})
 		require.NoError(t, err)

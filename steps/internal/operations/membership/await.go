@@ -13,8 +13,8 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
@@ -30,7 +30,7 @@ import (
 // Validators are identified by their ordinals.
 
 // AwaitScale waits until the new pods of the recorded plan are synced, or its removed pods are gone.
-func AwaitScale(ctx context.Context, s *step.Session, timeouts readiness.Patience) (step.Result, error) {
+func AwaitScale(ctx context.Context, s *step.Session, timeouts readiness.Timeouts) (step.Result, error) {
 	// Keep polling the chain's height in the background, so that the next step need not wait for a block.
 	s.TrackHeightForNextStep(ctx)
 	recorded, err := plan.FromStatus(s.Network.Status.LastOperation)
@@ -61,7 +61,7 @@ func AwaitScale(ctx context.Context, s *step.Session, timeouts readiness.Patienc
 var errHalted = errors.New("the chain is halted")
 
 // awaitRemoval waits until the removed pods are gone, and the chain has produced a block since.
-func awaitRemoval(ctx context.Context, s *step.Session, timeouts readiness.Patience, recorded plan.Plan) (step.Result, error) {
+func awaitRemoval(ctx context.Context, s *step.Session, timeouts readiness.Timeouts, recorded plan.Plan) (step.Result, error) {
 	err := s.WaitWithEvents(ctx, s.Workload.WatchPods, "removed pods",
 		timeouts.ReadyTimeout, timeouts.ReadyPoll, func(ctx context.Context) (step.PollResult, error) {
 			workloads, err := listWorkloads(ctx, s)
@@ -111,7 +111,7 @@ func isHaltedForUpgrade(ctx context.Context, s *step.Session) bool {
 // which have no stake yet. It suffices that one of them is ready, because the next step can begin with its stake; the
 // others are returned as stillStarting. A new pod that cannot start ends the wait, and is removed again if its
 // validator never had a stake.
-func Await(ctx context.Context, s *step.Session, timeouts readiness.Patience, joining []int) (stillStarting []int, err error) {
+func Await(ctx context.Context, s *step.Session, timeouts readiness.Timeouts, joining []int) (stillStarting []int, err error) {
 	watcher := readiness.NewWatcher(s, timeouts)
 	var notReady map[int]string // what each validator is waiting for, by ordinal
 	timeout := timeouts.StartLimit(s.Network)
@@ -329,7 +329,7 @@ func addUnsyncedNodes(ctx context.Context, s *step.Session, notReady map[int]str
 		if node, ok := nodes[ordinal]; ok {
 			validator.Node = &node
 		}
-		if validator.Node != nil && !validator.Node.MayUseKey(validator.Identity.Address) {
+		if validator.Node != nil && !validator.Node.MightUseKey(validator.Identity.Address) {
 			refusal := fault.New(fault.Refused, "%s runs with consensus key %s, but its Secret holds %s",
 				s.Layout.DisplayName(ordinal), validator.Node.Address, validator.Identity.Address)
 			if entry := network.RosterEntryOf(s.Network, ordinal); entry != nil && entry.RemoteSigner {
@@ -415,7 +415,7 @@ func rollBackScaleUp(ctx context.Context, s *step.Session, stuck *readiness.Stuc
 	}
 	// If a validator that is no longer desired is still in the consensus set, the new validator is meant to replace it.
 	// A lower count would turn that replacement into a removal.
-	if !control.Disabled("replacement-first") &&
+	if !guardswitch.DisabledByTest("replacement-first") &&
 		slices.ContainsFunc(observed.Validators, func(validator census.Validator) bool {
 			return validator.SetEntry != nil && !s.DesiredValidators.Has(validator.Ordinal)
 		}) {

@@ -12,8 +12,8 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
@@ -246,7 +246,7 @@ func finishesScaleDown(s *step.Session) bool {
 	// A result of true lets takeCensusOrRestorePods repair a chain that has halted because pods were scaled away. A
 	// test can disable the safety check that prevents such a halt. Disable the repair too in that case, because it
 	// would hide the halt from the test.
-	if control.Disabled("scaled-away-while-joining") {
+	if guardswitch.DisabledByTest("scaled-away-while-joining") {
 		return false
 	}
 	isRepair := s.LockHold != nil && s.IsStartedByReconcile()

@@ -12,7 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/internal/step/admission"
+	"github.com/rollcall-dev/rollcall/internal/step/precondition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
 	"github.com/rollcall-dev/rollcall/steps/internal/staking"
@@ -22,7 +22,7 @@ import (
 // changed. If the run also has urgent work (see hasUrgentWork), the function only adds a warning to the plan. The run
 // then does that work, and fails when it reaches the later step.
 func checkLaterSteps(
-	ctx context.Context, s *step.Session, observed *census.Census, scalePlan *plan.Plan, timeouts readiness.Patience,
+	ctx context.Context, s *step.Session, observed *census.Census, scalePlan *plan.Plan, timeouts readiness.Timeouts,
 ) error {
 	var syncTimeout time.Duration
 	if hasUnsyncedJoiner(s, observed) {
@@ -40,11 +40,11 @@ func checkLaterSteps(
 // checkPodStartsAndStops makes the scale step's checks for the pods that a plan starts and stops.
 func checkPodStartsAndStops(ctx context.Context, s *step.Session, observed *census.Census, scalePlan *plan.Plan) error {
 	podsBefore, podsAfter := observed.NodeStates.ExpectedValidators(), observed.NodeStates.ValidatorsAfterScaling(s.DesiredValidators)
-	err := gate.CheckPlannedScaling(ctx, s, observed.NodeStates, admission.Scaling, admission.Start, podsAfter.Without(podsBefore))
+	err := gate.CheckPlannedScaling(ctx, s, observed.NodeStates, precondition.Scaling, precondition.Start, podsAfter.Without(podsBefore))
 	if err != nil || len(scalePlan.PodsToStop) == 0 {
 		return err
 	}
-	return gate.CheckPlannedScaling(ctx, s, observed.NodeStates, admission.Scaling, admission.Stop, podsBefore.Without(podsAfter))
+	return gate.CheckPlannedScaling(ctx, s, observed.NodeStates, precondition.Scaling, precondition.Stop, podsBefore.Without(podsAfter))
 }
 
 // hasUnsyncedJoiner reports whether the chain node of a joining validator has yet to sync.

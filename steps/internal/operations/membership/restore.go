@@ -15,7 +15,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/internal/step/admission"
+	"github.com/rollcall-dev/rollcall/internal/step/precondition"
 	"github.com/rollcall-dev/rollcall/internal/transition"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/recovery"
 )
@@ -24,10 +24,10 @@ import (
 // of blocks. The value equals the scale step's default for that wait.
 var doubleSignCheckTimeout = step.WaitLimit{Blocks: 30, MinDuration: 2 * time.Minute}
 
-// RestoreUnchanged starts the missing pods of the validators whose Secrets still hold the keys recorded in the status.
+// StartPodsWithUnchangedKeys starts the missing pods of the validators whose Secrets still hold the keys recorded in the status.
 // It is called when a scale-up fails because another validator's Secret holds a wrong key. The missing pods should
 // start anyway: the chain might need them for its quorum, and would jail their validators.
-func RestoreUnchanged(ctx context.Context, s *step.Session, workloads *workload.NodeStates) error {
+func StartPodsWithUnchangedKeys(ctx context.Context, s *step.Session, workloads *workload.NodeStates) error {
 	missing := missingWithRecordedKeys(ctx, s, workloads)
 	if len(missing) == 0 {
 		return nil
@@ -72,7 +72,7 @@ func missingWithRecordedKeys(ctx context.Context, s *step.Session, workloads *wo
 		// An unfinished change of the key or of the chain data might have stopped the pod on purpose. KeepsRevision is
 		// true for exactly those changes.
 		canStart := entry != nil && !transition.TraitsOf(entry.Transition).KeepsRevision()
-		if canStart && admission.CheckAndRecordKeyFromStatus(ctx, s, workloads, ordinal, &v1alpha1.Transition{}) == nil {
+		if canStart && precondition.CheckAndRecordKeyFromStatus(ctx, s, workloads, ordinal, &v1alpha1.Transition{}) == nil {
 			pods = append(pods, ordinal)
 		} else if workloads.SharedStatefulSet != nil {
 			break

@@ -28,7 +28,7 @@ import (
 // Scale starts and stops pods until the desired validators run. doubleSignTimeout bounds the double-sign check. Once
 // the pods run, the functions in finishers complete any restarts that earlier runs have left unfinished.
 func Scale(
-	ctx context.Context, s *step.Session, finishers pending.Finishers, timeouts readiness.Patience, doubleSignTimeout step.WaitLimit,
+	ctx context.Context, s *step.Session, finishers pending.Finishers, timeouts readiness.Timeouts, doubleSignTimeout step.WaitLimit,
 ) (step.Result, error) {
 	observed, err := s.TakeCensus(ctx, census.Options{DesiredValidators: s.DesiredValidators})
 	if err != nil {
@@ -152,7 +152,7 @@ func checkPodsCanStop(observed *census.Census, podsToRun roster.Ordinals) error 
 					WithAdvice("if the source network still signs, %s and delete the pod now; otherwise finish the move: %s",
 						remedy.UseTemporaryKey.WithText("restore the temporary key in the Secret"),
 						remedy.Handover(observed.NodeStates.Layout.Name(validator.Ordinal)).WithParameter(operation.ParamSide, "in").
-							WithParameter(operation.ParamFloor, "HEIGHT"))
+							WithParameter(operation.ParamMinSigningHeight, "HEIGHT"))
 			}
 		}
 		switch status := validator.StakingRecord.Status; {

@@ -35,7 +35,7 @@ func checkNewNodesCanSync(ctx context.Context, s *step.Session, observed *census
 	var readyPods []*corev1.Pod
 	for _, ordinal := range observed.NodeStates.ExpectedValidators() {
 		switch current := observed.NodeStates.ByOrdinal[ordinal]; {
-		case current.MayRunCosmovisor(): // assume that the new pods run Cosmovisor too, with every earlier binary
+		case current.MightRunCosmovisor(): // assume that the new pods run Cosmovisor too, with every earlier binary
 			return nil
 		case workload.IsReady(current.Pod):
 			readyPods = append(readyPods, current.Pod)

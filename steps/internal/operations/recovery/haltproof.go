@@ -12,8 +12,8 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
@@ -79,7 +79,7 @@ func (p *haltProof) poll(ctx context.Context, blockMonitor *step.BlockMonitor) (
 	// One block above the first height does not show that the chain runs. A crash-looping node responds only now and
 	// then. It might have had that block all along, and been down during the first poll.
 	switch {
-	case control.Disabled("halt-proof"):
+	case guardswitch.DisabledByTest("halt-proof"):
 		return "", nil
 	case observed.Progress == census.ChainAwaitingTx, !observed.IsHalted() && observed.Height > p.firstHeight+1:
 		return "", fault.New(fault.Refused, "%w: it is at height %d", errNotHalted, observed.Height).
@@ -183,7 +183,7 @@ func (p *haltProof) describeStartingPod(nodeStates *workload.NodeStates) string 
 func (r *recovery) isAnyNodeAbove(ctx context.Context, ordinals roster.Ordinals, height int64) bool {
 	nodes, _ := r.session.QueryNodeStatus(ctx, ordinals)
 	for _, n := range nodes {
-		if n.Height > height && !n.CatchingUp && !control.Disabled("halt-proof") {
+		if n.Height > height && !n.CatchingUp && !guardswitch.DisabledByTest("halt-proof") {
 			return true
 		}
 	}

@@ -36,14 +36,14 @@ func (r *recovery) startMissingPods(ctx context.Context) (roster.Ordinals, error
 
 // RequireHalt returns an error unless the chain is proven to be halted. It works even if no node responds.
 func RequireHalt(ctx context.Context, session *step.Session) error {
-	rec := &recovery{restart.New(session, readiness.Patience{}), session} // proveHalt has its own timeout
+	rec := &recovery{restart.New(session, readiness.Timeouts{}), session} // proveHalt has its own timeout
 	_, err := rec.proveHalt(ctx)
 	return err
 }
 
 // StartMissingValidators starts the missing pods of a network that has too few nodes left to observe the chain. It
 // returns once a synced node responds.
-func StartMissingValidators(ctx context.Context, session *step.Session, timeouts readiness.Patience) error {
+func StartMissingValidators(ctx context.Context, session *step.Session, timeouts readiness.Timeouts) error {
 	rec := &recovery{restart.New(session, timeouts), session}
 	if _, err := rec.proveHalt(ctx); err != nil {
 		if errors.Is(err, errNotHalted) { // the chain runs, so the caller's ordinary scale-up starts the pods

@@ -20,7 +20,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/internal/step/admission"
+	"github.com/rollcall-dev/rollcall/internal/step/precondition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/imagepull"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
@@ -111,7 +111,7 @@ func checkRecovery(
 		return nil, fault.New(fault.Refused, "%s", finding.Message).WithAdvice("%s", advice)
 	}
 	restarts := upgrade.RestartsToCheck(session, nodeStates, ordinals, image, bases)
-	if err := gate.CheckPlannedRestarts(ctx, session, nodeStates, admission.Recovery, restarts, batch); err != nil {
+	if err := gate.CheckPlannedRestarts(ctx, session, nodeStates, precondition.Recovery, restarts, batch); err != nil {
 		return nil, err
 	}
 	_, warnings = followersToRestart(ctx, session, nodeStates, image)

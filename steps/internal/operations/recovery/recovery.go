@@ -28,14 +28,14 @@ type recovery struct {
 }
 
 // Run executes the plan that Plan has recorded in the status.
-func Run(ctx context.Context, session *step.Session, timeouts readiness.Patience) (step.Result, error) {
+func Run(ctx context.Context, session *step.Session, timeouts readiness.Timeouts) (step.Result, error) {
 	recoveryPlan, err := plan.FromStatus(session.Network.Status.LastOperation)
 	if err != nil {
 		return step.Result{}, err
 	}
 	rec := &recovery{restart.New(session, timeouts), session}
 	if recoveryPlan.Recovery == nil {
-		return step.Result{Message: "the plan has no validator to restart"}, rec.SettleUpdateStrategies(ctx)
+		return step.Result{Message: "the plan has no validator to restart"}, rec.KeepRevisionsOnEviction(ctx)
 	}
 	nodeStates, err := rec.ListNodeStates(ctx)
 	if err != nil {
@@ -46,7 +46,7 @@ func Run(ctx context.Context, session *step.Session, timeouts readiness.Patience
 		err = rec.recordAndRestart(ctx, nodeStates, batch)
 	}
 	if err == nil {
-		err = rec.SettleUpdateStrategies(ctx)
+		err = rec.KeepRevisionsOnEviction(ctx)
 	}
 	if err == nil {
 		err = Verify(ctx, session, recoveryPlan.Recovery.Image)

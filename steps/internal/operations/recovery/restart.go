@@ -20,7 +20,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/internal/step/admission"
+	"github.com/rollcall-dev/rollcall/internal/step/precondition"
 	"github.com/rollcall-dev/rollcall/internal/transition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
@@ -45,7 +45,7 @@ func planTransitions(
 	for _, ordinal := range ordinals.Union(followers) {
 		record := gate.NewSupersedingTransition(session.Network, nodeStates, ordinal, v1alpha1.TransitionRecover, height)
 		record.Image = image
-		if err := admission.CheckAndRecordKeyFromStatus(ctx, session, nodeStates, ordinal, record); err != nil {
+		if err := precondition.CheckAndRecordKeyFromStatus(ctx, session, nodeStates, ordinal, record); err != nil {
 			return nil, err
 		}
 		batch[ordinal] = record
@@ -64,7 +64,7 @@ func validatorsToRestart(ctx context.Context, session *step.Session, nodeStates 
 		if !leaving && !jailed {
 			return false
 		}
-		_, secretHasOnlyPublicKey, err := admission.ReadSecretKey(ctx, session, o)
+		_, secretHasOnlyPublicKey, err := precondition.ReadSecretKey(ctx, session, o)
 		keysDestroyed := leaving && fault.HasCode(err, fault.Config)
 		onlyPublicKey := jailed && err == nil && secretHasOnlyPublicKey
 		keyless := keysDestroyed || onlyPublicKey
@@ -186,7 +186,7 @@ func (r *recovery) restart(ctx context.Context, batch roster.Ordinals, haltProve
 	r.session.Log.Info("restarting " + r.JoinNames(batch))
 	// If a pod was scaled away meanwhile, Kubernetes stops it, and startMissingPods starts it again.
 	nodesToStop := slices.DeleteFunc(slices.Clone(batch), func(o int) bool { return !nodeStates.ByOrdinal[o].ExpectsPod })
-	request := gate.StopRequest{Purpose: admission.Recovery, Nodes: nodesToStop, NodeStates: nodeStates, QuorumCheckedAt: time.Now()}
+	request := gate.StopRequest{Purpose: precondition.Recovery, Nodes: nodesToStop, NodeStates: nodeStates, QuorumCheckedAt: time.Now()}
 	if haltProven {
 		height := r.PendingTransition(batch[0]).Height
 		request.IsHaltEnding = func(ctx context.Context) bool { return r.isAnyNodeAbove(ctx, nodesToStop, height) }
@@ -244,10 +244,10 @@ func (r *recovery) writeTemplates(ctx context.Context, batch roster.Ordinals) er
 	}))
 	// Remove every halt height except that of the next upgrade. Any other halt height belongs to an upgrade that was
 	// cancelled too late for a rolling restart.
-	deployment.HaltHeightsToRemove = slices.DeleteFunc(r.RolloutFacts(nodeStates).HaltHeights(), func(height int64) bool {
+	deployment.HaltHeightsToRemove = slices.DeleteFunc(r.RolloutPlanner(nodeStates).HaltHeights(), func(height int64) bool {
 		return height == plan.NextHaltHeight(r.session.Network, record.Height)
 	})
-	plans := r.RolloutFacts(nodeStates).UpdatesToDeploy(deployment)
+	plans := r.RolloutPlanner(nodeStates).UpdatesToDeploy(deployment)
 	if err := r.ApplyWorkloadChanges(ctx, plans); err != nil {
 		return err
 	}
@@ -285,7 +285,7 @@ func (r *recovery) skipRunningValidators(ctx context.Context, batch roster.Ordin
 		if !templatesWritten || !nodeState.ExpectsPod {
 			return true
 		}
-		return gate.NeedsPodReplacement(nodeState, record) && mayVote(observed, ordinal, nodeState, record.Height)
+		return gate.NeedsPodReplacement(nodeState, record) && mightBeVoting(observed, ordinal, nodeState, record.Height)
 	})
 	skipped := batch.Without(toRestart)
 	if len(skipped) == 0 {
@@ -301,10 +301,10 @@ func (r *recovery) skipRunningValidators(ctx context.Context, batch roster.Ordin
 	})
 }
 
-// mayVote reports whether a validator might be voting on a chain that was halted at the given height, and has resumed.
+// mightBeVoting reports whether a validator might be voting on a chain that was halted at the given height, and has resumed.
 // A node that has failed at that height can stay ready, so readiness counts as evidence only until the chain has
 // produced two more blocks.
-func mayVote(observed *census.Census, ordinal int, nodeState workload.NodeState, height int64) bool {
+func mightBeVoting(observed *census.Census, ordinal int, nodeState workload.NodeState, height int64) bool {
 	validator := observed.Get(ordinal)
 	if validator == nil || validator.Node == nil {
 		return workload.IsReady(nodeState.Pod)
@@ -381,7 +381,7 @@ func (r *recovery) newAbortCheck(height int64) func(context.Context, restart.Pol
 		r.LastCensus != nil && r.LastCensus.Height > height+1
 	return func(ctx context.Context, poll restart.PollState) error {
 		switch {
-		case (alreadyResumed || poll.Pulse.BlockCount() > 0) && r.IsUpgradeWaiting(ctx, poll.Pulse):
+		case (alreadyResumed || poll.BlockMonitor.BlockCount() > 0) && r.IsUpgradeWaiting(ctx, poll.BlockMonitor):
 			return fault.New(fault.TimedOut, "the chain has halted again, and an upgrade is pending")
 		case poll.PodErrors == "" || poll.MakesProgress, !poll.NoBlocksVisible && (poll.AnyPodStarting || r.allFailuresAreTransient()):
 			failingSince = time.Time{}

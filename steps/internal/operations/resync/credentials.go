@@ -23,7 +23,7 @@ import (
 // starts on its previous data.
 func requireVariables(container corev1.Container, snapshotURL, validatorName string) error {
 	for _, name := range chain.CredentialVariables(snapshotURL) {
-		if !nodepod.MayHaveEnvVar(container, name) {
+		if !nodepod.MightHaveEnvVar(container, name) {
 			return fault.New(fault.Config, "container %s of %s has no variable %s", container.Name, validatorName, name).
 				WithAdvice("add it to the pod template, with a secretKeyRef to Secret %s, then run: %s",
 					nodepod.SecretForEnvVar(name), remedy.Roll(validatorName).WithParameter(operation.ParamNoRollback, true))

@@ -29,7 +29,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/internal/step/admission"
+	"github.com/rollcall-dev/rollcall/internal/step/precondition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
@@ -348,7 +348,7 @@ func (r *jobReplacer) removeRequest(ctx context.Context) error {
 	if err := r.revertStagedImage(ctx); err != nil {
 		return err
 	}
-	return gate.StartNode(ctx, r.session, admission.Resync, r.ordinal)
+	return gate.StartNode(ctx, r.session, precondition.Resync, r.ordinal)
 }
 
 // revertStagedImage takes the image of a future chain upgrade out of the pod template, so that the node does not start

@@ -8,8 +8,8 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 	"github.com/rollcall-dev/rollcall/internal/operation"
@@ -264,7 +264,7 @@ func (rs *resyncer) buildRequest(ordinal int) nodeapi.ResyncRequest {
 		KeepOldData:      pending.Resync.KeepOld,
 		MinSigningHeight: pending.MinSigningHeight,
 	}
-	built.DeleteFirst = pending.Resync.DeleteFirst || control.Disabled("resync-consent")
+	built.DeleteFirst = pending.Resync.DeleteFirst || guardswitch.DisabledByTest("resync-consent")
 	if upgrades := rs.session.Network.Status.Upgrades; len(upgrades) > 0 {
 		built.UpgradeHeight = upgrades[0].Height
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/internal/step/admission"
+	"github.com/rollcall-dev/rollcall/internal/step/precondition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/unjail"
 	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
@@ -30,14 +30,14 @@ type resyncer struct {
 // stopRequest returns the request to stop the validator's pod. Only the first stop may rely on the quorum check of
 // beginWhenSafe; a later stop needs a new check.
 func (rs *resyncer) stopRequest(ordinal int) gate.StopRequest {
-	request := gate.StopRequest{Purpose: admission.Resync, Nodes: roster.Ordinals{ordinal}, QuorumCheckedAt: rs.quorumCheckedAt}
+	request := gate.StopRequest{Purpose: precondition.Resync, Nodes: roster.Ordinals{ordinal}, QuorumCheckedAt: rs.quorumCheckedAt}
 	rs.quorumCheckedAt = time.Time{}
 	return request
 }
 
 // Run carries out the plan that the plan step has recorded in the status.
 func Run(
-	ctx context.Context, s *step.Session, source Source, timeouts readiness.Patience, unjailTimeouts unjail.Limits,
+	ctx context.Context, s *step.Session, source Source, timeouts readiness.Timeouts, unjailTimeouts unjail.Limits,
 ) (step.Result, error) {
 	recorded, err := plan.FromStatus(s.Network.Status.LastOperation)
 	if err != nil {
@@ -52,7 +52,7 @@ func Run(
 			return step.Result{}, err
 		}
 	}
-	if err := rs.SettleUpdateStrategies(ctx); err != nil {
+	if err := rs.KeepRevisionsOnEviction(ctx); err != nil {
 		return step.Result{}, err
 	}
 	state, err := rejoin(ctx, s, rs.Runner, unjailTimeouts, ordinal)

@@ -13,8 +13,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
@@ -23,7 +23,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/internal/step/admission"
+	"github.com/rollcall-dev/rollcall/internal/step/precondition"
 	"github.com/rollcall-dev/rollcall/internal/transition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
@@ -133,21 +133,21 @@ func (rs *resyncer) planRevision(ctx context.Context, observed *census.Census, v
 		canOnlyCreateCurrent := current.NextPodRevision == current.TemplateRevision && !current.CanCreateRevision(current.PodRevision)
 		useCurrentTemplate := canOnlyCreateCurrent && current.Pod != nil && workload.IsCrashLooping(current.Pod)
 		return gate.PlanRestart(ctx, rs.session, observed, validator,
-			gate.RestartOptions{UseCurrentTemplate: useCurrentTemplate, NoRollback: useCurrentTemplate, Purpose: admission.Resync})
+			gate.RestartOptions{UseCurrentTemplate: useCurrentTemplate, NoRollback: useCurrentTemplate, Purpose: precondition.Resync})
 	}
 	// The pod has missed an upgrade. It gets the current template and cannot be rolled back afterwards, so refuse a
 	// template with which a validator has already failed.
-	failedTemplateErr := plan.CheckTemplateNotFailed(rs.RolloutFacts(observed.NodeStates), roster.Ordinals{validator.Ordinal},
+	failedTemplateErr := plan.CheckTemplateNotFailed(rs.RolloutPlanner(observed.NodeStates), roster.Ordinals{validator.Ordinal},
 		"a resync past an upgrade could not roll it back")
 	if err := cmp.Or(plan.CheckTemplateAtHeight(rs.session.Network, observed.NodeStates, validator.Ordinal, chain.Upgrade{}), failedTemplateErr); err != nil {
 		return nil, err
 	}
 	planned := gate.NewTransition(v1alpha1.TransitionResync, observed.Height, current)
 	planned.ToRevision, planned.NoRollback = current.TemplateRevision, true
-	return planned, admission.CheckAll(ctx, admission.Subject{
-		Session: rs.session, Ordinal: validator.Ordinal, Purpose: admission.Resync, Action: admission.Replace, Units: observed.NodeStates,
+	return planned, precondition.CheckAll(ctx, precondition.Subject{
+		Session: rs.session, Ordinal: validator.Ordinal, Purpose: precondition.Resync, Action: precondition.Replace, NodeStates: observed.NodeStates,
 		Revision: planned.ToRevision, PlannedTransition: planned,
-		Plan: &admission.Plan{Census: observed, Restart: gate.RestartCheckInput(validator.Ordinal, planned, restartcheck.SchedulingCheck),
+		Plan: &precondition.Plan{Census: observed, Restart: gate.RestartCheckInput(validator.Ordinal, planned, restartcheck.SchedulingCheck),
 			RevisionChecked: true},
 	})
 }
@@ -196,7 +196,7 @@ func (rs *resyncer) beginWhenSafe(ctx context.Context, ordinal int, request v1al
 			}
 			stoppedVoting := !observed.IsHalted() &&
 				(roster.IsFollower(ordinal) ||
-					admission.HasNoRecentVotes(ctx, rs.session, observed, validator.Identity.Address, plan.UnsignedBlocksBeforeHandover))
+					precondition.HasNoRecentVotes(ctx, rs.session, observed, validator.Identity.Address, plan.UnsignedBlocksBeforeHandover))
 			refusal := rs.checkSafeToStop(observed, validator, blocksLeft, stoppedVoting)
 			pausesChain, stopErr := plan.CheckResyncPause(observed, *validator, refusal, rs.session.MayPauseChain())
 			if stopErr != nil {
@@ -241,7 +241,7 @@ func setSafeguards(planned *v1alpha1.Transition, observed *census.Census, valida
 func hasStaleHaltHeight(observed *census.Census, ordinal int, planned *v1alpha1.Transition) bool {
 	current := observed.NodeStates.ByOrdinal[ordinal]
 	staleHaltHeight := current.HaltHeight > 0 && current.HaltHeight < observed.Height
-	return planned.FromRevision != planned.ToRevision && staleHaltHeight && !control.Disabled("resync-halt-height")
+	return planned.FromRevision != planned.ToRevision && staleHaltHeight && !guardswitch.DisabledByTest("resync-halt-height")
 }
 
 // recordStart writes the resync to the status.
@@ -272,7 +272,7 @@ func wereFieldsPruned(sent, stored *v1alpha1.ResyncRequest) bool {
 // quorum without it, or its key has stopped voting. In any other state, the key votes although the pod does not work,
 // so another process might have the key.
 func (rs *resyncer) checkSafeToStop(observed *census.Census, validator *census.Validator, blocksLeft int64, stoppedVoting bool) error {
-	if err := plan.CheckResync(rs.session.Network, observed, validator, blocksLeft); err != nil || observed.IsHalted() || control.Disabled("resync-quorum") {
+	if err := plan.CheckResync(rs.session.Network, observed, validator, blocksLeft); err != nil || observed.IsHalted() || guardswitch.DisabledByTest("resync-quorum") {
 		return err
 	}
 	// A node that has just started might not be voting yet, which must not be taken as evidence of damaged data.

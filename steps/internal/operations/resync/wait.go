@@ -13,8 +13,8 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
@@ -29,8 +29,8 @@ import (
 // is a snapshot of the pods and the chain. A pod has an "accidental revision" if it was recreated from a pod template
 // that was edited during the resync.
 
-// refusalError returns the error for a request that rollcall-node or the Job has refused.
-func refusalError(report *nodeapi.ResyncStatus) error {
+// errorFromReport returns the error for a request that rollcall-node or the Job has refused.
+func errorFromReport(report *nodeapi.ResyncStatus) error {
 	if report.DataLost {
 		return fault.New(fault.Refused, "the previous chain data is already deleted: %s", report.Detail)
 	}
@@ -56,7 +56,7 @@ func progressFromReport(requestID string, report *nodeapi.ResyncStatus) progress
 	case report == nil || report.ID != requestID:
 		return progress{PollResult: step.Waiting("the first report on the request")}
 	case report.Phase == nodeapi.ResyncFailed:
-		return progress{PollResult: step.Failed(refusalError(report)), report: report}
+		return progress{PollResult: step.Failed(errorFromReport(report)), report: report}
 	}
 	beforeInstall := report.Phase == nodeapi.WaitingForSnapshot || report.Phase == nodeapi.Downloading
 	return progress{
@@ -72,7 +72,7 @@ func (p progress) abortError(cause error) error {
 	switch {
 	case p.volumeUnchanged:
 		return dataIntactError{cause}
-	case p.canRevert && !control.Disabled("resync-revert"):
+	case p.canRevert && !guardswitch.DisabledByTest("resync-revert"):
 		return needsRevertError{cause}
 	}
 	return cause
@@ -158,7 +158,7 @@ func (rs *resyncer) reasonToStopWaiting(
 	case rs.IsUpgradeWaiting(ctx, blockMonitor):
 		return fault.New(fault.TimedOut, "%w: the chain is halted, and an upgrade is pending", restart.ErrInconclusive).
 			WithAdvice("find the cause with: %s", remedy.Doctor())
-	case result.canRevert && observed != nil && rs.mustRevertNow(observed, observed.Get(ordinal), pending) && !control.Disabled("resync-deadline"):
+	case result.canRevert && observed != nil && rs.mustRevertNow(observed, observed.Get(ordinal), pending) && !guardswitch.DisabledByTest("resync-deadline"):
 		return result.abortError(fault.New(fault.TimedOut, "the new data was not ready in time%s: %s",
 			gate.JailCountdownSuffix(pending, observed.Height), result.WaitingFor).
 			WithAdvice("use a faster source or a newer snapshot, or replace the validator: %s", remedy.Replace(rs.session.Layout.Name(ordinal))))
@@ -179,7 +179,7 @@ func (rs *resyncer) mustRevertNow(observed *census.Census, validator *census.Val
 	// better, so keep the new data once the node has caught up on it.
 	synced, _ := observed.IsSynced(validator)
 	newDataIsBetter := synced && pending.MinSigningHeight > 0 && pending.Resync.Replaced
-	if newDataIsBetter && !control.Disabled("resync-that-has-caught-up") {
+	if newDataIsBetter && !guardswitch.DisabledByTest("resync-that-has-caught-up") {
 		return false
 	}
 	// Reserve the time of four restarts for the revert, but at most half of the blocks that the validator could miss

@@ -96,7 +96,7 @@ func completePlan(
 	}
 	rollPlan.Warnings = append(rollPlan.Warnings,
 		s.RestartChecker(observed.NodeStates).Warnings(ctx, restarts, restartcheck.LivenessCheck, restartcheck.DigestsCheck)...)
-	if !rollPlan.RollingRestart.NoRollback && slices.ContainsFunc(slices.Collect(maps.Values(transitions)), network.MayMigrateData) {
+	if !rollPlan.RollingRestart.NoRollback && slices.ContainsFunc(slices.Collect(maps.Values(transitions)), network.MightMigrateData) {
 		rollPlan.Warnings = append(rollPlan.Warnings,
 			remedy.Text("the pod template was requested with --no-rollback before, so this roll does not roll it back either"))
 	}

@@ -60,5 +60,5 @@ func startBlockedPods(ctx context.Context, session *step.Session) error {
 	if err != nil || len(plan.BlockedByStalledPod(session.Network, nodeStates)) == 0 {
 		return err
 	}
-	return workload.CreateBlockedPods(ctx, session.Clients, nodeStates, session.WorkloadChange())
+	return workload.CreateBlockedPods(ctx, session.Clients, nodeStates, session.WorkloadWriteAuth())
 }

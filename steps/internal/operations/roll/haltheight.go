@@ -6,8 +6,8 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
@@ -54,7 +54,7 @@ func (r *roller) checkHaltHeightReachableInTime(ctx context.Context, observed *c
 	if height == 0 || !r.DeploysTemplate || len(r.restartCount) == 0 {
 		return nil
 	}
-	if observed.BlockInterval <= 0 || control.Disabled("halt-height-pace") {
+	if observed.BlockInterval <= 0 || guardswitch.DisabledByTest("halt-height-pace") {
 		return nil
 	}
 	var templates []string // for each node that has yet to get the halt height, the revision of its pod template

@@ -7,8 +7,8 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
@@ -112,7 +112,7 @@ func earlierRoll(session *step.Session, recorded plan.Plan) *plan.RollingRestart
 // An automatic continuation must not take down more validators with that template.
 func repeatsFailure(session *step.Session, snapshot *census.Census, rolling plan.RollingRestart) bool {
 	return rolling.DeploysTemplate && rollout.NewPlanner(session.Network, snapshot.NodeStates).HasFailedTemplate(rolling.RemainingNodes(snapshot)...) &&
-		!control.Disabled("failed-revisions")
+		!guardswitch.DisabledByTest("failed-revisions")
 }
 
 // takeUpToDateCensus returns a snapshot of the pods, the nodes and the chain. It first waits until the StatefulSet
@@ -135,7 +135,7 @@ func checkEarlierAttempt(session *step.Session, snapshot *census.Census, earlier
 		return nil
 	}
 	templateChanged := earlier.DeploysTemplate && earlier.TemplatesHash != snapshot.NodeStates.TemplatesHash(earlier.Ordinals)
-	if templateChanged && !session.Common.Resume && !control.Disabled("retry-keeps-template") {
+	if templateChanged && !session.Common.Resume && !guardswitch.DisabledByTest("retry-keeps-template") {
 		return templateChangedError()
 	}
 	// The earlier attempt may have been killed before it could report a failed restart.

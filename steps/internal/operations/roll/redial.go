@@ -17,8 +17,8 @@ import (
 // therefore restarts that validator first, with an unchanged pod, so that it resolves and dials all its peers again.
 // Such an extra restart is called a redial.
 
-// errReconnectFirst reports that the next batch is a redial, and not a regular step of the roll.
-var errReconnectFirst = errors.New("a dependent validator restarts first")
+// errRedialFirst reports that the next batch is a redial, and not a regular step of the roll.
+var errRedialFirst = errors.New("a dependent validator restarts first")
 
 // planRestartWithSameRevision plans the restart of a validator with its current pod template instead of the new one.
 func (r *roller) planRestartWithSameRevision(

@@ -19,8 +19,8 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
@@ -86,7 +86,7 @@ func (r *roller) run(ctx context.Context) (step.Result, error) {
 	warnings := settingsWarnings{}
 	for {
 		batch, nodes, err := r.awaitNextBatch(ctx)
-		if errors.Is(err, errReconnectFirst) {
+		if errors.Is(err, errRedialFirst) {
 			err = r.redial(ctx, batch)
 			if err == nil {
 				continue
@@ -125,7 +125,7 @@ func (r *roller) run(ctx context.Context) (step.Result, error) {
 		warnings.logUnknownSettings(ctx, r.session, r.runner.LastCensus.NodeStates, batch)
 		r.pacer.recordSuccess(slices.DeleteFunc(nodes, func(validator census.Validator) bool { return skipped.Has(validator.Ordinal) }))
 	}
-	if err := r.runner.SettleUpdateStrategies(ctx); err != nil {
+	if err := r.runner.KeepRevisionsOnEviction(ctx); err != nil {
 		return r.result(), err
 	}
 	return r.result(), requireNoOutdatedPod(r.session, r.runner.LastCensus)
@@ -176,8 +176,8 @@ func (r *roller) awaitNextBatch(ctx context.Context) (batch map[int]*v1alpha1.Tr
 		wait.startHeight = r.session.RecentHeight(time.Now())
 	}
 	err = r.session.WaitOnBlocks(ctx, "the next restart", r.limits.UnavailableWait, time.Second, wait.poll)
-	if err == nil && wait.onlyReconnects {
-		err = errReconnectFirst
+	if err == nil && wait.isRedial {
+		err = errRedialFirst
 	}
 	return wait.batch, wait.nodes, err
 }
@@ -185,10 +185,10 @@ func (r *roller) awaitNextBatch(ctx context.Context) (batch map[int]*v1alpha1.Tr
 // batchWait holds the state of the wait for the next batch.
 type batchWait struct {
 	*roller
-	startHeight    int64 // a block above this height shows that the chain runs; from the plan or the first poll
-	batch          map[int]*v1alpha1.Transition
-	nodes          []census.Validator // the nodes of the batch
-	onlyReconnects bool               // the batch is a redial
+	startHeight int64 // a block above this height shows that the chain runs; from the plan or the first poll
+	batch       map[int]*v1alpha1.Transition
+	nodes       []census.Validator // the nodes of the batch
+	isRedial    bool               // the batch is a redial
 	// justSawBlocks is true if the verification of the previous batch has just seen new blocks.
 	justSawBlocks bool
 }
@@ -220,7 +220,7 @@ func (w *batchWait) poll(ctx context.Context, monitor *step.BlockMonitor) (_ ste
 	// A restart needs evidence that the chain runs, because the recent signatures are stale otherwise. An idle chain
 	// produces blocks only for transactions, so it cannot give that evidence.
 	chainAdvances := w.justSawBlocks || snapshot.Height > w.startHeight ||
-		monitor.IsIdle() || control.Disabled("restart-quorum")
+		monitor.IsIdle() || guardswitch.DisabledByTest("restart-quorum")
 	removesHaltHeight := func() bool {
 		return snapshot.IsHalted() && plan.PendingHaltHeight(w.session.Network, snapshot, w.session.DesiredValidators).IsRemoval()
 	}
@@ -292,12 +292,12 @@ func (w *batchWait) setBatch(
 		return step.Waiting(snapshot.DisplayName(validator.Ordinal) + " to sign again after the previous restart").WithProgress(true), nil
 	}
 	dependent := plan.NextRestartToReconnect(w.session.Network, snapshot, refusal, w.redialCount, w.maxRedials(snapshot))
-	w.onlyReconnects = dependent != nil
+	w.isRedial = dependent != nil
 	switch {
-	case w.onlyReconnects && restart.DNSCacheMayBeStale(snapshot.NodeStates, w.session.Now(), dependent.Ordinal):
+	case w.isRedial && restart.DNSCacheMayBeStale(snapshot.NodeStates, w.session.Now(), dependent.Ordinal):
 		waitingFor := "DNS caches to expire, before " + snapshot.DisplayName(dependent.Ordinal) + " is restarted to connect to more peers"
 		return step.Waiting(waitingFor).WithProgress(true), nil
-	case w.onlyReconnects:
+	case w.isRedial:
 		chosen, refusal = []census.Validator{*dependent}, nil
 		w.batch, err = w.planRestartWithSameRevision(ctx, snapshot, *dependent)
 	case refusal != nil:

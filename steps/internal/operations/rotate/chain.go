@@ -8,13 +8,13 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/internal/step/admission"
+	"github.com/rollcall-dev/rollcall/internal/step/precondition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/staking"
 )
@@ -112,7 +112,7 @@ func (rot *rotation) runsNewKey(ctx context.Context, ordinal int) bool {
 		return false
 	}
 	// A node loads its key only at startup, so the pod from before the rotation cannot have the new key.
-	if gate.OldPodStillExists(workloads.ByOrdinal[ordinal], pending) || control.Disabled("rotation-after-a-lost-pod") {
+	if gate.OldPodStillExists(workloads.ByOrdinal[ordinal], pending) || guardswitch.DisabledByTest("rotation-after-a-lost-pod") {
 		return false
 	}
 	node, responds := rot.NodeStatuses(ctx, nil, roster.Ordinals{ordinal})[ordinal]
@@ -128,7 +128,7 @@ const unrecordedTxBlocks = 10
 func (rot *rotation) sendOrAbandon(ctx context.Context, ordinal int) (chain.Receipt, error) {
 	pending := rot.PendingTransition(ordinal)
 	_, canRotate := rot.session.Adapter.(chain.KeyRotator)
-	key, usesRemoteSigner, err := admission.ReadSecretKey(ctx, rot.session, ordinal)
+	key, usesRemoteSigner, err := precondition.ReadSecretKey(ctx, rot.session, ordinal)
 	if err != nil {
 		return chain.Receipt{}, err
 	}
@@ -175,7 +175,7 @@ func sendRotationTx(ctx context.Context, s *step.Session, ordinal int) (chain.Re
 	}
 	sender := staking.NewSender(s, ordinal)
 	receipt, err := sender.Transact(ctx, signingKeys, v1alpha1.TxRotate, func(origin chain.Origin) (chain.Receipt, error) {
-		return rotator.Rotate(ctx, chain.UnstakeRequest{Keys: signingKeys, Origin: origin})
+		return rotator.Rotate(ctx, chain.OperatorRequest{Keys: signingKeys, Origin: origin})
 	})
 	// If the transaction's outcome cannot be recorded, only log a warning, because an error would delay the restart of
 	// the pod. The next run looks the outcome up.

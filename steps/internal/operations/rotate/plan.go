@@ -16,7 +16,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/internal/step/admission"
+	"github.com/rollcall-dev/rollcall/internal/step/precondition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
 	"github.com/rollcall-dev/rollcall/steps/internal/planning"
@@ -65,7 +65,7 @@ func Plan(ctx context.Context, s *step.Session) (step.Result, error) {
 			return step.Result{}, err
 		}
 	}
-	if err := rotator.PreflightRotate(ctx, chain.UnstakeRequest{Keys: keysByOrdinal[ordinal]}); err != nil {
+	if err := rotator.PreflightRotate(ctx, chain.OperatorRequest{Keys: keysByOrdinal[ordinal]}); err != nil {
 		return step.Result{}, err
 	}
 	// Find out how many blocks the validator may miss before it is jailed.
@@ -98,7 +98,7 @@ func checkHasPod(s *step.Session, observed *census.Census, ordinal int, newAddre
 // rotation.
 func nothingToRotate(ctx context.Context, s *step.Session, observed *census.Census, validator census.Validator) (step.Result, error) {
 	err := cmp.Or(
-		admission.CheckAndRecordKey(ctx, s, observed, validator, &v1alpha1.Transition{}),
+		precondition.CheckAndRecordKey(ctx, s, observed, validator, &v1alpha1.Transition{}),
 		plan.RequireUnjailed(observed, validator.Ordinal, "is the one in its Secret"),
 	)
 	if err != nil {

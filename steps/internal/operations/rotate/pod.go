@@ -8,7 +8,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/internal/step/admission"
+	"github.com/rollcall-dev/rollcall/internal/step/precondition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/roll"
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
@@ -42,7 +42,7 @@ func Restart(ctx context.Context, s *step.Session, runner *restart.Runner, recor
 // restartPod restarts a validator after the chain has registered its new key, and waits until that key signs.
 func (rot *rotation) restartPod(ctx context.Context, ordinal int) error {
 	pending, ordinals := rot.PendingTransition(ordinal), roster.Ordinals{ordinal}
-	secretAddress, _, err := admission.ReadSecretKey(ctx, rot.session, ordinal)
+	secretAddress, _, err := precondition.ReadSecretKey(ctx, rot.session, ordinal)
 	if err == nil && secretAddress != pending.ToKey {
 		err = fault.New(fault.Refused, "the chain has consensus key %s for %s, but its Secret holds %s",
 			pending.ToKey, rot.session.Layout.DisplayName(ordinal), secretAddress).
@@ -60,7 +60,7 @@ func (rot *rotation) restartPod(ctx context.Context, ordinal int) error {
 		rot.session.Log.Warn("the pod keeps its grace period", "validator", rot.session.LogID(ordinal), "error", err)
 	}
 	rot.session.Log.Info("restarting "+rot.JoinNames(ordinals), "key", pending.ToKey)
-	if err := rot.Stop(ctx, gate.StopRequest{Purpose: admission.KeyChange, Nodes: ordinals}); err != nil {
+	if err := rot.Stop(ctx, gate.StopRequest{Purpose: precondition.KeyChange, Nodes: ordinals}); err != nil {
 		return err
 	}
 	return rot.VerifyOrRollBack(ctx, ordinals, nil)

@@ -25,7 +25,7 @@ type rotation struct {
 
 // Run changes the key on the chain, according to the plan that the plan step has recorded in the status.
 // lastBlockTimeout bounds the wait for the last block that the old key signs.
-func Run(ctx context.Context, s *step.Session, timeouts readiness.Patience, lastBlockTimeout step.WaitLimit) (step.Result, error) {
+func Run(ctx context.Context, s *step.Session, timeouts readiness.Timeouts, lastBlockTimeout step.WaitLimit) (step.Result, error) {
 	recorded, err := plan.FromStatus(s.Network.Status.LastOperation)
 	if err != nil {
 		return step.Result{}, err

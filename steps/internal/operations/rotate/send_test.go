@@ -23,7 +23,7 @@ type fakeRotator struct {
 	requests  int
 }
 
-func (c *fakeRotator) Rotate(context.Context, chain.UnstakeRequest) (chain.Receipt, error) {
+func (c *fakeRotator) Rotate(context.Context, chain.OperatorRequest) (chain.Receipt, error) {
 	c.requests++
 	return chain.Receipt{Sent: c.err == nil}, c.err
 }

@@ -83,7 +83,7 @@ func pickIfJailed(observed *census.Census, ordinal int) staking.BatchChoice {
 		WaitReason: fault.JoinClauses(staking.DescribePendingChanges(observed)),
 		Refusal:    plan.RequireSynced(observed, validator),
 	}
-	if next.Refusal == nil && !observed.Power.MayStake(validator.StakingRecord.Power) {
+	if next.Refusal == nil && !observed.Power.IsSafeToStake(validator.StakingRecord.Power) {
 		next.Refusal = plan.UnsafeStakeError(observed.Power, validator.StakingRecord.Power, ordinal, observed)
 	}
 	return next

@@ -13,8 +13,8 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
@@ -22,7 +22,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/internal/step/admission"
+	"github.com/rollcall-dev/rollcall/internal/step/precondition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/imagepull"
 )
@@ -34,7 +34,7 @@ import (
 
 // nextAction is what an upgradeRun does next. Nodes are identified by their ordinals.
 type nextAction struct {
-	units                 *workload.NodeStates
+	nodeStates            *workload.NodeStates
 	haltedNodes           roster.Ordinals // nodes that have halted, and whose pods are replaced to get the new binary
 	prematureNodes        roster.Ordinals // nodes that got the new binary below the height, and get the previous binary again
 	nodesAboveHeight      roster.Ordinals // nodes that are above the height
@@ -57,7 +57,7 @@ const haltGracePeriod = 5 * time.Second
 type actionWaiter struct {
 	*upgradeRun
 	next                nextAction
-	lastSignatureCount  nextAction     // the value of next after the last poll that could count signatures
+	lastCountedAction   nextAction     // the value of next after the last poll that could count signatures
 	keepPodReasons      map[int]string // why a halted node keeps its pod, by ordinal
 	getsNoBlocks        bool           // the chain seems halted, or none of the network's nodes follows it
 	outcomeConfirmed    bool           // the chain has applied or skipped the upgrade
@@ -66,7 +66,7 @@ type actionWaiter struct {
 	lateNodesWaitHeight int64          // the chain's height at lateNodesWaitStart
 
 	unbondedNodes roster.Ordinals  // nodes outside the consensus set; their slow start does not extend the deadline
-	effects       *gate.PodActions // the changes to make after the current poll
+	podActions    *gate.PodActions // the changes to make after the current poll
 	haltedSince   time.Time        // when the chain was first seen halted although no node was starting
 	diagnosis     string           // the last diagnosis of the halt that began at haltedSince
 
@@ -77,7 +77,7 @@ type actionWaiter struct {
 func (run *upgradeRun) awaitNextAction(ctx context.Context) (nextAction, error) {
 	wait := &actionWaiter{upgradeRun: run, keepPodReasons: map[int]string{}, keylessPods: map[types.UID]bool{}}
 	waitingFor := "upgraded validators to sign"
-	limit := step.WaitLimit{Blocks: int64(3 * run.proof.RequiredBlocks), MinDuration: max(0, time.Until(run.deadline))}
+	limit := step.WaitLimit{Blocks: int64(3 * run.verifier.RequiredBlocks), MinDuration: max(0, time.Until(run.deadline))}
 	if !run.started {
 		observed, err := Observe(ctx, run.session)
 		if err != nil && !fault.HasCode(err, fault.Transient) {
@@ -92,15 +92,15 @@ func (run *upgradeRun) awaitNextAction(ctx context.Context) (nextAction, error) 
 	}
 	err := run.runner.WaitWithActions(ctx, waitingFor, limit, run.runner.Timeouts.ReadyPoll,
 		func(ctx context.Context, monitor *step.BlockMonitor, effects *gate.PodActions) (step.PollResult, error) {
-			wait.effects = effects
+			wait.podActions = effects
 			return wait.poll(ctx, monitor)
 		})
 	// If the wait times out while some upgraded validators sign, end the upgrade with those validators. Failing instead
 	// would cause a loop: all nodes would be marked as needing a user, the next reconciliation would see that they
 	// work, and it would start the same wait again.
 	if step.IsWaitTimeout(err, waitingFor) && ctx.Err() == nil && wait.areUpgradedValidatorsSigning() {
-		wait.lastSignatureCount.done = true
-		return wait.lastSignatureCount, nil
+		wait.lastCountedAction.done = true
+		return wait.lastCountedAction, nil
 	}
 	return wait.next, err
 }
@@ -114,20 +114,20 @@ func (w *actionWaiter) poll(ctx context.Context, monitor *step.BlockMonitor) (_ 
 	if err != nil {
 		return step.PollResult{}, err
 	}
-	if observed.Units.HasUnobservedChange() {
+	if observed.NodeStates.HasUnobservedChange() {
 		return step.Waiting("the StatefulSet controller"), nil
 	}
 	// A follower that reports another chain is dropped for the rest of the run. Otherwise it would be included again as
 	// soon as it stops responding.
 	w.candidateNodes = slices.DeleteFunc(w.candidateNodes, observed.isOnOtherChain)
-	w.effects.StartDelayedPodsOf, w.targetNodes = observed.Units, observed.includedNodes(w.candidateNodes, w.record.Image)
-	reachableAgain, _ := splitDeferredNodes(w.record, observed.Units)
-	w.next, w.unreachableClusterNodes = nextAction{units: observed.Units, clusterReturned: len(reachableAgain) > 0}, observed.Units.UnreadableNodes()
+	w.podActions.StartDelayedPodsOf, w.targetNodes = observed.NodeStates, observed.includedNodes(w.candidateNodes, w.record.Image)
+	reachableAgain, _ := splitDeferredNodes(w.record, observed.NodeStates)
+	w.next, w.unreachableClusterNodes = nextAction{nodeStates: observed.NodeStates, clusterReturned: len(reachableAgain) > 0}, observed.NodeStates.UnreadableNodes()
 	w.getsNoBlocks = monitor.IsHaltSuspected() || observed.Head == 0 || observed.FromExternalNode
 	// Remember which nodes already work above the height, so that their pods are not replaced again.
 	w.syncedNodes = slices.DeleteFunc(slices.Clone(w.targetNodes), func(o int) bool {
-		isSynced := observed.Nodes[o].Height > w.record.Height && workload.IsReady(observed.Units.ByOrdinal[o].Pod) && !w.getsNoBlocks
-		return !isSynced || control.Disabled("upgrade-keeps-running-pods")
+		isSynced := observed.Nodes[o].Height > w.record.Height && workload.IsReady(observed.NodeStates.ByOrdinal[o].Pod) && !w.getsNoBlocks
+		return !isSynced || guardswitch.DisabledByTest("upgrade-keeps-running-pods")
 	})
 	if !w.started {
 		return w.pollBeforeStart(ctx, observed)
@@ -138,7 +138,7 @@ func (w *actionWaiter) poll(ctx context.Context, monitor *step.BlockMonitor) (_ 
 // pollAfterStart polls an upgrade that is already recorded in status.upgrades. It finds more pods to replace, and
 // otherwise checks the signatures. imageChanged is true if the user has changed the upgrade's image.
 func (w *actionWaiter) pollAfterStart(ctx context.Context, observed *Observation, imageChanged bool) (_ step.PollResult, err error) {
-	if err := w.runner.Baselines.CheckDataSurvived(ctx, observed.Units, observed.Nodes, nodesBeingUpgraded(w.session.Network)); err != nil {
+	if err := w.runner.Baselines.CheckDataSurvived(ctx, observed.NodeStates, observed.Nodes, nodesBeingUpgraded(w.session.Network)); err != nil {
 		return w.failIfPermanent(err)
 	}
 	if laterUpgrade := observed.Planned; w.hasReachedLaterUpgrade(observed) {
@@ -149,14 +149,14 @@ func (w *actionWaiter) pollAfterStart(ctx context.Context, observed *Observation
 	laggingNodes := w.classifyNodes(ctx, observed)
 	hasPodsToReplace := len(w.next.haltedNodes)+len(w.next.prematureNodes) > 0
 	if hasPodsToReplace || imageChanged ||
-		w.next.clusterReturned || w.hasRevertedTemplate(observed.Units) {
+		w.next.clusterReturned || w.hasRevertedTemplate(observed.NodeStates) {
 		return step.Done(), nil
 	}
 	starting := nodesBeingUpgraded(w.session.Network).Without(w.unbondedNodes)
-	if w.proof.IsStartProgressing(starting) { // the next sign of progress may be minutes away
+	if w.verifier.IsStartProgressing(starting) { // the next sign of progress may be minutes away
 		w.deadline = time.Now().Add(w.runner.StartTimeout())
 	}
-	isProgressing := w.starts.ObserveProgress(observed.Units, observed.Nodes, starting) || w.runner.IsReconnecting()
+	isProgressing := w.startTracker.ObserveProgress(observed.NodeStates, observed.Nodes, starting) || w.runner.IsReconnecting()
 	if extended := time.Now().Add(time.Minute); isProgressing && extended.After(w.deadline) {
 		w.deadline = extended
 	}
@@ -183,8 +183,8 @@ func (w *actionWaiter) pollBeforeStart(ctx context.Context, observed *Observatio
 	// The chain has applied the upgrade, but this network's nodes are still below the height. Do not write the new
 	// image into the pod templates yet, because a node that restarts with it below the height would crash.
 	case applied && observed.FromExternalNode &&
-		len(w.next.haltedNodes)+len(w.next.nodesAboveHeight) == 0 && !control.Disabled("upgrade-own-evidence"):
-		w.overtakenNodes = laggingNodes
+		len(w.next.haltedNodes)+len(w.next.nodesAboveHeight) == 0 && !guardswitch.DisabledByTest("upgrade-own-evidence"):
+		w.nodesBehindAppliedUpgrade = laggingNodes
 		return step.Waiting(fault.JoinClauses(w.describeLaggingNodes(observed, laggingNodes)) + "; the chain has applied the upgrade"), nil
 	case applied:
 		return step.Done(), nil
@@ -211,7 +211,7 @@ func (w *actionWaiter) pullImage(ctx context.Context, observed *Observation) err
 	}
 	w.pulledImage = new(w.record.Image)
 	timeLeft := TimeUntilHeight(w.record.Height, observed.Head, chain.QueryBlockInterval(ctx, w.session.Adapter, observed.HeadEndpoint, observed.Head))
-	err := imagepull.PullForHaltedRestart(ctx, w.session, observed.Units, w.targetNodes, w.record.Image, timeLeft/2)
+	err := imagepull.PullForHaltedRestart(ctx, w.session, observed.NodeStates, w.targetNodes, w.record.Image, timeLeft/2)
 	if fault.HasCode(err, fault.Config) {
 		w.session.RecordEvent(ctx, network.EventWarning, v1alpha1.ConditionUpgradeUnprepared, Describe(w.record.Name, w.record.Height)+": "+step.ErrorLine(err))
 		return nil
@@ -257,7 +257,7 @@ func (w *actionWaiter) syncWithChainPlan(ctx context.Context, observed *Observat
 	upgrade := w.upgrade()
 	lagging := observed.Head < w.highestBlock && observed.Head > 0
 	noResponse := observed.Head == 0 && observed.Planned.Height == 0
-	if lagging || noResponse || control.Disabled("upgrade-evidence") {
+	if lagging || noResponse || guardswitch.DisabledByTest("upgrade-evidence") {
 		return false, nil // a missing or lagging node is no evidence that the plan has changed
 	}
 	w.highestBlock = max(w.highestBlock, observed.Head)
@@ -303,7 +303,7 @@ func HandleCancellation(ctx context.Context, session *step.Session, name string,
 // halted for it or must keep their pod.
 func (w *actionWaiter) classifyNodes(ctx context.Context, observed *Observation) (laggingNodes roster.Ordinals) {
 	for _, ordinal := range w.targetNodes {
-		state := observed.Units.ByOrdinal[ordinal]
+		state := observed.NodeStates.ByOrdinal[ordinal]
 		podGone := state.Pod == nil || state.Pod.DeletionTimestamp != nil
 		if observed.Nodes[ordinal].Height > w.record.Height {
 			w.next.nodesAboveHeight = append(w.next.nodesAboveHeight, ordinal)
@@ -332,12 +332,12 @@ func (w *actionWaiter) classifyNodes(ctx context.Context, observed *Observation)
 // keepPodReasons.
 func (w *actionWaiter) mustKeepPod(ctx context.Context, observed *Observation, ordinal int) bool {
 	delete(w.keepPodReasons, ordinal)
-	err := checkMayStart(ctx, w.session, ordinal)
+	err := checkStartAllowed(ctx, w.session, ordinal)
 	if last := w.lastRefusals[ordinal]; time.Since(last.at) < obstacleCheckInterval && !fault.HasCode(last.cause, fault.Transient) {
 		err = last.cause
 	}
-	if err == nil && w.needsNewBinary(ordinal, observed.Units.ByOrdinal[ordinal]) {
-		err = checkHaltedPodReplaceable(ctx, w.session, observed.Units, ordinal, w.record.Image)
+	if err == nil && w.needsNewBinary(ordinal, observed.NodeStates.ByOrdinal[ordinal]) {
+		err = checkHaltedPodReplaceable(ctx, w.session, observed.NodeStates, ordinal, w.record.Image)
 	}
 	if err != nil {
 		w.keepPodReasons[ordinal] = "to pass the restart checks: " + step.QuoteError(ctx, err)
@@ -348,13 +348,13 @@ func (w *actionWaiter) mustKeepPod(ctx context.Context, observed *Observation, o
 // needsPreviousBinary reports whether a node has failed because it got the new binary below the height, and its pod can
 // safely get the previous binary again.
 func (w *actionWaiter) needsPreviousBinary(ctx context.Context, observed *Observation, ordinal int) bool {
-	return !w.hasUpgradeTransition(ordinal) && observed.mayDowngrade(w.record, ordinal, w.getsNoBlocks) &&
+	return !w.hasUpgradeTransition(ordinal) && observed.canDowngradeSafely(w.record, ordinal, w.getsNoBlocks) &&
 		observed.hasBinaryTooEarly(ctx, ordinal, w.upgrade())
 }
 
 // hasYetToHalt reports whether a node needs the new binary, and has not halted for it.
 func (w *actionWaiter) hasYetToHalt(ctx context.Context, observed *Observation, ordinal int) bool {
-	state := observed.Units.ByOrdinal[ordinal]
+	state := observed.NodeStates.ByOrdinal[ordinal]
 	return w.needsNewBinary(ordinal, state) && !w.awaitsVerification(ordinal, state) && !observed.hasHaltedFor(ctx, ordinal, w.upgrade())
 }
 
@@ -362,7 +362,7 @@ func (w *actionWaiter) hasYetToHalt(ctx context.Context, observed *Observation, 
 // user has repeated the command or corrected the image, and so may have fixed the cause. Without a new pod, the kubelet
 // would back off for minutes, and the node would never reload its key.
 func (w *actionWaiter) shouldReplaceAgain(ctx context.Context, observed *Observation, ordinal int) bool {
-	state := observed.Units.ByOrdinal[ordinal]
+	state := observed.NodeStates.ByOrdinal[ordinal]
 	upgraded := w.retryRequested && w.hasUpgradeTransition(ordinal) && w.hasTargetTemplate(state)
 	fails := upgraded && (workload.IsCrashLooping(state.Pod) || w.lacksRestoredKey(ctx, observed, ordinal))
 	return fails && !observed.hasBinaryTooEarly(ctx, ordinal, w.upgrade())
@@ -376,13 +376,13 @@ func (w *actionWaiter) lacksRestoredKey(ctx context.Context, observed *Observati
 		return false
 	}
 	node, responds := observed.Nodes[ordinal]
-	if responds && node.MayUseKey(member.Address) {
+	if responds && node.MightUseKey(member.Address) {
 		return false
 	}
-	if !responds && gate.ReadKeyState(ctx, w.session, observed.Units.ByOrdinal[ordinal].Pod) != gate.KeyNotLoaded {
+	if !responds && gate.ReadKeyState(ctx, w.session, observed.NodeStates.ByOrdinal[ordinal].Pod) != gate.KeyNotLoaded {
 		return false
 	}
-	address, remote, err := admission.ReadSecretKey(ctx, w.session, ordinal)
+	address, remote, err := precondition.ReadSecretKey(ctx, w.session, ordinal)
 	return err == nil && !remote && address == member.Address
 }
 
@@ -394,10 +394,10 @@ func (w *actionWaiter) describeLaggingNodes(observed *Observation, laggingNodes 
 			phrase += " (its node does not respond)"
 		}
 		phrase = cmp.Or(w.keepPodReasons[o], phrase)
-		if state := observed.Units.ByOrdinal[o]; state.ClusterErr != nil {
+		if state := observed.NodeStates.ByOrdinal[o]; state.ClusterErr != nil {
 			phrase = "to be upgraded, but " + state.NoPodReason
 		}
-		phrases = append(phrases, observed.Units.Layout.DisplayName(o)+" "+phrase)
+		phrases = append(phrases, observed.NodeStates.Layout.DisplayName(o)+" "+phrase)
 	}
 	return phrases
 }
@@ -408,19 +408,19 @@ func (w *actionWaiter) outcomeWithoutHaltedNodes(ctx context.Context, observed *
 		return step.Waiting(fault.JoinClauses(w.describeLaggingNodes(observed, laggingNodes)))
 	}
 	for _, o := range roster.WithoutFollowers(w.targetNodes) {
-		if state := observed.Units.ByOrdinal[o]; state.Pod != nil && !state.MayRunCosmovisor() && observed.hasHaltedFor(ctx, o, w.upgrade()) {
+		if state := observed.NodeStates.ByOrdinal[o]; state.Pod != nil && !state.MightRunCosmovisor() && observed.hasHaltedFor(ctx, o, w.upgrade()) {
 			return step.Failed(fault.New(fault.Config, "the chain has halted for upgrade %q, but %w", w.record.Name,
-				outdatedTemplateError(observed.Units, o)).
+				outdatedTemplateError(observed.NodeStates, o)).
 				WithAdvice("run: %s", remedy.UpgradeTo("IMAGE")))
 		}
 	}
-	return step.Waitingf("the validators to pass height %d by themselves%s", w.record.Height, possibleCosmovisorNote(w.session, observed.Units))
+	return step.Waitingf("the validators to pass height %d by themselves%s", w.record.Height, possibleCosmovisorNote(w.session, observed.NodeStates))
 }
 
 // hasRevertedTemplate reports whether another client has reverted a pod template, so that a recreated pod would get the
 // previous binary. It is true only if this run can correct the template.
 func (w *actionWaiter) hasRevertedTemplate(states *workload.NodeStates) bool {
-	return !control.Disabled("upgrade-reverted") && slices.ContainsFunc(w.targetNodes, func(o int) bool {
+	return !guardswitch.DisabledByTest("upgrade-reverted") && slices.ContainsFunc(w.targetNodes, func(o int) bool {
 		state := states.ByOrdinal[o]
 		// A GitOps tool that reverts each write usually does so while the deleted pods are terminating.
 		podGone := state.Pod == nil || state.Pod.DeletionTimestamp != nil

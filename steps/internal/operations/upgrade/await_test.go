@@ -22,7 +22,7 @@ func TestAStartedUpgradeWaitsForItsDeadlineAndForTheBlocksOfThreeProofs(t *testi
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
 			f.Validators[0].HasUnobservedChange = true // no poll succeeds
 			s, began := sessionWithPlan(t, f, chain.Upgrade{}), time.Now()
-			d := &upgradeRun{session: s, runner: restart.New(s, steptest.DefaultTimeouts), proof: gate.NewVerifier(s, steptest.DefaultTimeouts), started: true, deadline: began.Add(c.left)}
+			d := &upgradeRun{session: s, runner: restart.New(s, steptest.DefaultTimeouts), verifier: gate.NewVerifier(s, steptest.DefaultTimeouts), started: true, deadline: began.Add(c.left)}
 			_, err := d.awaitNextAction(t.Context())
 			require.Equal(t, fault.TimedOut, fault.CodeOf(err))
 			require.WithinRange(t, time.Now(), began.Add(c.want), began.Add(c.want+5*time.Second))

@@ -10,8 +10,8 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/plan/drift"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
@@ -63,7 +63,7 @@ func Check(ctx context.Context, session *step.Session, snapshot *census.Census) 
 		timeLeft = TimeUntilHeight(planned.Height, observed.Head, chain.QueryBlockInterval(ctx, session.Adapter, observed.HeadEndpoint, observed.Head))
 		result.NodesBelowHeight = observed.isBelowPlannedHeight()
 	}
-	if observed != nil && IsIncomplete(session.Network, observed.Units) {
+	if observed != nil && IsIncomplete(session.Network, observed.NodeStates) {
 		result.StartedName = Describe(session.Network.Status.Upgrades[0].Name, session.Network.Status.Upgrades[0].Height)
 		result.RemainingWork, result.CanProgress = observed.RemainingWork(ctx, snapshot)
 	}
@@ -81,7 +81,7 @@ func Check(ctx context.Context, session *step.Session, snapshot *census.Census) 
 	}
 	reason, message = withImageFailure(ctx, session, snapshot, &result, reason, message)
 	// The reconciliation starts a run only for an upgrade that is due, or that can progress.
-	if control.Disabled("reconcile-upgrades") {
+	if guardswitch.DisabledByTest("reconcile-upgrades") {
 		result.IsDue, result.CanProgress = false, false
 	}
 	if snapshot == nil && planned.Height == 0 {
@@ -92,7 +92,7 @@ func Check(ctx context.Context, session *step.Session, snapshot *census.Census) 
 
 // isBelowPlannedHeight reports whether the network's own nodes have yet to reach the last block before the planned upgrade.
 func (obs *Observation) isBelowPlannedHeight() bool {
-	return obs.Head+1 < obs.Planned.Height && !obs.FromExternalNode && !control.Disabled("upgrade-out-of-reach")
+	return obs.Head+1 < obs.Planned.Height && !obs.FromExternalNode && !guardswitch.DisabledByTest("upgrade-out-of-reach")
 }
 
 // checkDue decides whether the planned upgrade is due, and whether a halt height may be set. It stores both decisions
@@ -175,7 +175,7 @@ func checkPlanned(
 			description, possibleCosmovisorNote(session, states), remedy.UpgradeTo("IMAGE")), nil
 	}
 	upgrading := &plan.Upgrade{Upgrade: planned, RequestedImage: entry.Image}
-	scope := (&Observation{session: session, Units: states}).includedNodes(NodesToUpgrade(ctx, session, states), entry.Image)
+	scope := (&Observation{session: session, NodeStates: states}).includedNodes(NodesToUpgrade(ctx, session, states), entry.Image)
 	const alreadyStarted = false
 	if upgradePlan, err := plan.MakeUpgrade(&census.Census{NodeStates: states}, scope, planned, alreadyStarted, entry.Image); err == nil {
 		upgrading = upgradePlan.RollingRestart.Upgrade

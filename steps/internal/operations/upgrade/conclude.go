@@ -36,7 +36,7 @@ func (run *upgradeRun) finish(ctx context.Context, last nextAction) (deployResul
 		// Iterate over the status rather than over targetNodes, which lacks a validator that a scale-down has removed
 		// meanwhile.
 		for _, ordinal := range nodesBeingUpgraded(vnet).Without(last.unverifiedNodes) {
-			network.CompleteTransition(vnet, last.units, ordinal)
+			network.CompleteTransition(vnet, last.nodeStates, ordinal)
 		}
 		for _, ordinal := range nodesBeingUpgraded(vnet) {
 			if snapshot := run.runner.LastCensus; snapshot != nil && plan.IsTransitionObsolete(snapshot, ordinal, network.TransitionOf(vnet, ordinal)) {
@@ -82,8 +82,8 @@ func (run *upgradeRun) finish(ctx context.Context, last nextAction) (deployResul
 func (run *upgradeRun) optionalNodeAdvice(ctx context.Context, last nextAction) remedy.Advice {
 	ordinal := last.unverifiedNodes[0]
 	if run.hasUpgradeTransition(ordinal) && gate.AwaitsIncomingKey(run.session, ordinal) {
-		problem := workload.StartupProblem(last.units.ByOrdinal[ordinal].Pod)
-		if problem != "" && checkMayStart(ctx, run.session, ordinal) == nil {
+		problem := workload.StartupProblem(last.nodeStates.ByOrdinal[ordinal].Pod)
+		if problem != "" && checkStartAllowed(ctx, run.session, ordinal) == nil {
 			return remedy.New("%s; %s", problem, replacedPodAdvice(run.session.Layout.Name(ordinal)))
 		}
 	}
@@ -106,7 +106,7 @@ func (run *upgradeRun) lateNodeAdvice(ctx context.Context, last nextAction) reme
 	}
 	advice := remedy.New("if that node cannot reach the height, run %s; otherwise %s, and once it halts there, reconcile upgrades it, or run: %s",
 		remedy.Resync(run.session.Layout.Name(ordinal)), remedy.FixNode.WithText("fix it"), remedy.Upgrade())
-	switch pendingWork, pod := run.runner.PendingTransition(ordinal), last.units.ByOrdinal[ordinal].Pod; {
+	switch pendingWork, pod := run.runner.PendingTransition(ordinal), last.nodeStates.ByOrdinal[ordinal].Pod; {
 	case run.unreachableClusterNodes.Has(ordinal):
 		advice = remedy.New("when that cluster responds, reconcile upgrades its nodes, or run: %s", remedy.Upgrade())
 	case pendingWork.AwaitsRelease() && pendingWork.Stalled != "":
@@ -146,10 +146,10 @@ func (run *upgradeRun) handleFailure(ctx context.Context, cause error) error {
 		return step.NeedsUser(run.stallableNodes(run.targetNodes), fault.New(fault.TimedOut, "%s has stopped: %w",
 			Describe(run.record.Name, run.record.Height), cause).WithAdvice("%s", advice))
 	}
-	if !run.started && len(run.overtakenNodes) > 0 { // another run would only wait again
+	if !run.started && len(run.nodesBehindAppliedUpgrade) > 0 { // another run would only wait again
 		cause = fault.New(fault.TimedOut, "%w", cause).
 			WithAdvice("%s; reconcile upgrades it once it halts; if it makes no progress, restart it: %s",
-				remedy.FixNode.WithText("check its node's log and peers"), remedy.Roll(run.session.Layout.Name(run.overtakenNodes[0])))
+				remedy.FixNode.WithText("check its node's log and peers"), remedy.Roll(run.session.Layout.Name(run.nodesBehindAppliedUpgrade[0])))
 	}
 	if err := run.markAppliedIfPassed(ctx); err != nil || !run.started {
 		return cmp.Or(err, cause)

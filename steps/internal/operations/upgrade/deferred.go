@@ -38,7 +38,7 @@ func unreachableNodes(states *workload.NodeStates) roster.Ordinals {
 // recordNewlySeenNodes records the pre-upgrade revisions of the nodes that the upgrade sees for the first time. These
 // are all reachable nodes at the start, and later the deferred nodes whose cluster responds again.
 func (run *upgradeRun) recordNewlySeenNodes(next nextAction) {
-	states := next.units
+	states := next.nodeStates
 	if !run.started {
 		run.recordPreviousRevisions(next, run.targetNodes)
 		run.record.Deferred = append(run.record.Deferred, states.Layout.Names(unreachableNodes(states))...)

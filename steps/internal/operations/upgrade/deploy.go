@@ -11,8 +11,8 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
@@ -20,7 +20,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/internal/step/admission"
+	"github.com/rollcall-dev/rollcall/internal/step/precondition"
 	"github.com/rollcall-dev/rollcall/internal/transition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
@@ -55,13 +55,13 @@ func deploy(
 		return deployResult{}, err
 	}
 	run := &upgradeRun{
-		session: session, runner: runner, handovers: handovers, lateNodesLimit: lateNodesLimit, proof: gate.NewVerifier(session, runner.Timeouts),
+		session: session, runner: runner, handovers: handovers, lateNodesLimit: lateNodesLimit, verifier: gate.NewVerifier(session, runner.Timeouts),
 		targetNodes: NodesToUpgrade(ctx, session, states).Union(states.UnreadableNodes()),
 		record:      v1alpha1.UpgradeStatus{Name: upgrade.Name, Height: upgrade.Height}, replacementCounts: map[int]int{},
 		lastRefusals:      map[int]replacementRefusal{},
 		reportedTemplates: map[string]bool{}, retryRequested: requestedByUser, deadline: time.Now().Add(runner.StartTimeout()),
 	}
-	run.candidateNodes, run.starts = run.targetNodes, runner.NewStartTracker(run.proof)
+	run.candidateNodes, run.startTracker = run.targetNodes, runner.NewStartTracker(run.verifier)
 	if record := network.UpgradeRecord(session.Network, upgrade.Name); record != nil {
 		run.record, run.started, run.onlyLateNodesRemain = *record.DeepCopy(), true, record.Applied && !requestedByUser
 	}
@@ -99,8 +99,8 @@ type upgradeRun struct {
 	runner            *restart.Runner
 	handovers         Handovers
 	lateNodesLimit    step.WaitLimit     // how long to wait for nodes that are behind, once the others sign
-	proof             *gate.Verifier     // checks the signatures of the restarted nodes
-	starts            *gate.StartTracker // tracks the progress of their startup
+	verifier          *gate.Verifier     // checks the signatures of the restarted nodes
+	startTracker      *gate.StartTracker // tracks the progress of their startup
 	candidateNodes    roster.Ordinals    // the nodes whose workloads the upgrade may change, including unreachable nodes
 	targetNodes       roster.Ordinals    // the candidates that get the upgrade's current image
 	reportedTemplates map[string]bool    // the revisions of the undeployed templates whose reversal was reported in an event
@@ -117,14 +117,14 @@ type upgradeRun struct {
 	replacementCounts map[int]int                // how often each node's pod was replaced, by ordinal
 	lastRefusals      map[int]replacementRefusal // by ordinal
 	// syncedNodes are the ready nodes that follow a running chain above the upgrade's height.
-	syncedNodes             roster.Ordinals
-	haltedNodes             roster.Ordinals // nodes that this run has seen halt
-	unreachableClusterNodes roster.Ordinals // nodes whose cluster did not respond to the last poll
-	overtakenNodes          roster.Ordinals // nodes that are below the height although the rest of the chain has passed it
-	resumedHandovers        roster.Ordinals // nodes whose handover (a move of the key to another signer) this run has resumed
-	pulledImage             *string         // the image that this run has pulled in advance, if any
-	lastWarning             remedy.Advice   // the last warning of warnOfObstacles
-	obstaclesCheckedAt      time.Time       // when warnOfObstacles last checked
+	syncedNodes               roster.Ordinals
+	haltedNodes               roster.Ordinals // nodes that this run has seen halt
+	unreachableClusterNodes   roster.Ordinals // nodes whose cluster did not respond to the last poll
+	nodesBehindAppliedUpgrade roster.Ordinals // nodes that are below the height although the rest of the chain has passed it
+	resumedHandovers          roster.Ordinals // nodes whose handover (a move of the key to another signer) this run has resumed
+	pulledImage               *string         // the image that this run has pulled in advance, if any
+	lastWarning               remedy.Advice   // the last warning of warnOfObstacles
+	obstaclesCheckedAt        time.Time       // when warnOfObstacles last checked
 	// failedDoubleSignCheck is true once a node has failed to start because it found its own signature.
 	failedDoubleSignCheck bool
 	// haltCause is the last diagnosis of the current halt; zero if there is none.
@@ -188,7 +188,7 @@ func (run *upgradeRun) needsNewBinary(ordinal int, state workload.NodeState) boo
 	// The pod has neither a known previous binary nor the target template. While it is unverified, it is replaced if it
 	// has the wrong image, or on a user's retry. A retry leaves it alone if the template has the previous binary again.
 	templateReverted := rollout.UpgradeThatOutdates(run.session.Network, state.TemplateRevision, state.TemplateImage) != nil &&
-		!control.Disabled("upgrade-keeps-running-pods")
+		!guardswitch.DisabledByTest("upgrade-keeps-running-pods")
 	wrongImage := run.record.Image != "" && image != run.record.Image
 	return run.awaitsVerification(ordinal, state) && (run.retryRequested && !templateReverted || wrongImage)
 }
@@ -204,15 +204,15 @@ func (run *upgradeRun) recordPreviousRevisions(next nextAction, nodes roster.Ord
 	}
 	var passedRevisions []string
 	for _, ordinal := range next.nodesAboveHeight {
-		passedRevisions = append(passedRevisions, next.units.ByOrdinal[ordinal].PodRevision)
+		passedRevisions = append(passedRevisions, next.nodeStates.ByOrdinal[ordinal].PodRevision)
 	}
 	for _, ordinal := range nodes {
-		state := next.units.ByOrdinal[ordinal]
+		state := next.nodeStates.ByOrdinal[ordinal]
 		if state.RunsCosmovisor || slices.Contains(passedRevisions, state.PodRevision) {
 			continue
 		}
 		target := cmp.Or(run.record.Image, state.TemplateImage)
-		provenRevision := run.runner.RolloutFacts(next.units).ProvenRevision(ordinal)
+		provenRevision := run.runner.RolloutPlanner(next.nodeStates).ProvenRevision(ordinal)
 		for _, revision := range []string{state.PodRevision, state.CurrentRevision, state.TemplateRevision, provenRevision} {
 			if revision != state.TemplateRevision || state.TemplateImage != target {
 				add(&run.record.PreviousRevisions, revision)
@@ -229,7 +229,7 @@ func (run *upgradeRun) recordPreviousRevisions(next nextAction, nodes roster.Ord
 
 // recordStart records the upgrade and the transitions of the halted nodes in one status update.
 func (run *upgradeRun) recordStart(ctx context.Context, next nextAction) error {
-	states, halted := next.units, next.haltedNodes
+	states, halted := next.nodeStates, next.haltedNodes
 	run.recordNewlySeenNodes(next)
 	for _, ordinal := range halted {
 		// To skip an upgrade, a user adds --unsafe-skip-upgrades to the template and keeps the previous image. That
@@ -299,7 +299,7 @@ func (run *upgradeRun) applyAction(ctx context.Context, next nextAction) error {
 	}
 	var pods []gate.PodDeletion
 	for _, ordinal := range next.haltedNodes.Union(next.prematureNodes) {
-		state, observedPod := states.ByOrdinal[ordinal], next.units.ByOrdinal[ordinal].Pod
+		state, observedPod := states.ByOrdinal[ordinal], next.nodeStates.ByOrdinal[ordinal].Pod
 		revision := state.TemplateRevision
 		switch {
 		case state.ClusterErr != nil:
@@ -331,7 +331,7 @@ func (run *upgradeRun) replacePods(ctx context.Context, states *workload.NodeSta
 	}
 	run.session.Log.Info(fmt.Sprintf("replacing %s at height %d", plan.CountNoun(len(pods), "pod"), run.record.Height))
 	began := time.Now()
-	err := run.runner.Stop(ctx, gate.StopRequest{Purpose: admission.Upgrade, Deletions: pods, NodeStates: states})
+	err := run.runner.Stop(ctx, gate.StopRequest{Purpose: precondition.Upgrade, Deletions: pods, NodeStates: states})
 	run.deadline = run.deadline.Add(time.Since(began))   // a slow stop must not use up the time for the start
 	if refused := gate.RefusalsIn(err); refused != nil { // the other nodes continue, and the next poll reports the cause
 		for ordinal, refusal := range refused {

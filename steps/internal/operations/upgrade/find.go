@@ -127,7 +127,7 @@ func selectUpgrade(ctx context.Context, session *step.Session, observed *Observa
 // considerStarted makes the newest started upgrade a candidate, if it has work left or the target names it.
 func (u *Upcoming) considerStarted(session *step.Session, observed *Observation, target Target, candidates *plan.UpgradeSelection) {
 	last := session.Network.Status.Upgrades[0]
-	incomplete := IsIncomplete(session.Network, observed.Units)
+	incomplete := IsIncomplete(session.Network, observed.NodeStates)
 	// The reconciliation may have finished the upgrade just before this run, which then only confirms it. If
 	// spec.upgrades has a later entry, however, a run without an image may be meant for that entry.
 	imageMatches := target.Image == last.Image ||
@@ -200,23 +200,23 @@ func Draft(ctx context.Context, session *step.Session, target Target) (*plan.Pla
 }
 
 func draftFrom(ctx context.Context, session *step.Session, observed *Observation, target Target) (*plan.Plan, error) {
-	if observed.Units.HasUnobservedChange() {
+	if observed.NodeStates.HasUnobservedChange() {
 		return nil, fault.New(fault.Transient, "the StatefulSet controller has not observed the last change yet")
 	}
 	next, err := selectUpgrade(ctx, session, observed, target)
 	if err != nil {
 		return nil, err
 	}
-	image, err := chooseImage(session, next, cmp.Or(target.Image, imageFromPodTemplate(session, next, observed.Units)))
+	image, err := chooseImage(session, next, cmp.Or(target.Image, imageFromPodTemplate(session, next, observed.NodeStates)))
 	if err != nil {
 		return nil, err
 	}
 	if err := checkNotLaterUpgradeImage(session.Network, next.Name, image); err != nil {
 		return nil, err
 	}
-	scope := observed.includedNodes(NodesToUpgrade(ctx, session, observed.Units), image)
-	if unknown := observed.Units.UnreadableNodes(); len(scope) == 0 && len(unknown) > 0 {
-		return nil, observed.Units.ByOrdinal[unknown[0]].ClusterErr
+	scope := observed.includedNodes(NodesToUpgrade(ctx, session, observed.NodeStates), image)
+	if unknown := observed.NodeStates.UnreadableNodes(); len(scope) == 0 && len(unknown) > 0 {
+		return nil, observed.NodeStates.ByOrdinal[unknown[0]].ClusterErr
 	}
 	if len(scope) == 0 {
 		return nil, fault.New(fault.Config, "the network has no StatefulSet to upgrade")
@@ -228,10 +228,10 @@ func draftFrom(ctx context.Context, session *step.Session, observed *Observation
 	if err != nil {
 		return nil, err
 	}
-	snapshot.NodeStates = observed.Units
+	snapshot.NodeStates = observed.NodeStates
 	upgradePlan, err := plan.MakeUpgrade(snapshot, scope, next.Upgrade, next.alreadyStarted, image)
 	if err == nil && !observed.hasPodToDowngrade(ctx, next.Name, snapshot) {
-		err = requireAnyPodReplaceable(ctx, session, observed.Units, upgradePlan)
+		err = requireAnyPodReplaceable(ctx, session, observed.NodeStates, upgradePlan)
 	}
 	if err != nil {
 		return nil, err
@@ -261,7 +261,7 @@ func canPlanFromPodsAlone(err error, next Upcoming) bool {
 func planWarnings(
 	ctx context.Context, observed *Observation, snapshot *census.Census, upgrading *plan.Upgrade, halted bool,
 ) (warnings []remedy.Advice) {
-	session, states := observed.session, observed.Units
+	session, states := observed.session, observed.NodeStates
 	if unknown := states.UnreadableNodes(); len(unknown) > 0 {
 		warnings = append(warnings, remedy.Text(describeDeferred(states, unknown)+"; the upgrade continues in the other clusters"))
 	}
@@ -280,7 +280,7 @@ func planWarnings(
 		warnings = append(warnings, RevertedTemplateWarnings(states, bases, upgrading.RequestedImage)...)
 		var skip []restartcheck.CheckName
 		if upgrading.SwitchesInPlace { // no pod is deleted
-			skip = []restartcheck.CheckName{restartcheck.DataCheck, restartcheck.OwnerCheck, restartcheck.ReferencesCheck, restartcheck.KeyMountCheck}
+			skip = []restartcheck.CheckName{restartcheck.DataCheck, restartcheck.WorkloadOwnerCheck, restartcheck.ReferencesCheck, restartcheck.KeyMountCheck}
 		}
 		warnings = append(warnings, session.RestartChecker(states).Warnings(ctx, RestartsToCheck(session, states, nodes, upgrading.RequestedImage, bases),
 			skip...)...)

@@ -35,8 +35,8 @@ func (w *actionWaiter) pollWhileHalted(
 	if !plan.HaveThirdOfPower(w.session.Network, crashing, upgradedNodes) && (len(starting) > 0 || reconnecting) {
 		w.haltedSince = time.Time{}
 		if len(podErrors) == 0 && len(starting) > 0 {
-			return step.Waiting(joinNotes(fault.JoinNames(observed.Units.Layout.Names(starting))+" to start and to run the migrations",
-				w.proof.StartPhase(starting[0])))
+			return step.Waiting(joinNotes(fault.JoinNames(observed.NodeStates.Layout.Names(starting))+" to start and to run the migrations",
+				w.verifier.StartPhase(starting[0])))
 		}
 		return step.Waiting(waiting)
 	}
@@ -63,7 +63,7 @@ func (w *actionWaiter) pollWhileHalted(
 // mayResumeWithoutAction reports whether a halt might end without any action in this network, because validators that
 // other companies run may still be upgrading.
 func mayResumeWithoutAction(diagnosis *census.Diagnosis) bool {
-	return diagnosis.MayResolveItself || slices.Contains([]census.Cause{census.CauseUnknown, census.CauseTooLittlePower, census.CauseStarting},
+	return diagnosis.MightResolveItself || slices.Contains([]census.Cause{census.CauseUnknown, census.CauseTooLittlePower, census.CauseStarting},
 		diagnosis.Cause)
 }
 
@@ -83,13 +83,13 @@ func (w *actionWaiter) classifyPods(
 	ctx context.Context, observed *Observation, upgradedNodes roster.Ordinals,
 ) (starting, crashing roster.Ordinals, podErrors []string) {
 	for _, ordinal := range upgradedNodes {
-		pod := observed.Units.ByOrdinal[ordinal].Pod
+		pod := observed.NodeStates.ByOrdinal[ordinal].Pod
 		if pod == nil || pod.DeletionTimestamp != nil {
 			starting = append(starting, ordinal)
 			continue
 		}
 		_, responds := observed.Nodes[ordinal]
-		podError := w.proof.PodProblem(ordinal)
+		podError := w.verifier.PodProblem(ordinal)
 		switch {
 		case podError != "" && workload.LastExit(pod) != nil:
 			crashing = append(crashing, ordinal)
@@ -137,7 +137,7 @@ func (w *actionWaiter) waitsForNonexistentSigner(ctx context.Context, ordinal in
 func (w *actionWaiter) isStuckAtHeight(snapshot *census.Census, observed *Observation, ordinal int) bool {
 	node, responds := observed.Nodes[ordinal]
 	if !responds {
-		return census.ExitedWithWrongAppHash(observed.Units.ByOrdinal[ordinal].Pod)
+		return census.ExitedWithWrongAppHash(observed.NodeStates.ByOrdinal[ordinal].Pod)
 	}
 	atHeight := node.Height >= w.record.Height && node.Height <= w.record.Height+1
 	return node.Peers > 0 && atHeight && snapshot.Height > node.Height+census.CommitWindow

@@ -116,7 +116,7 @@ func (obs *Observation) hasHaltedOneBlockLate(ctx context.Context, ordinal int, 
 	if node, responds := obs.Nodes[ordinal]; responds && node.Height != upgrade.Height {
 		return false
 	} else if responds && cause.kind == stopUnexplained {
-		log, _ := workload.LogTail(ctx, obs.session.Clients, obs.Units.ByOrdinal[ordinal].Pod) // without the log there is no evidence
+		log, _ := workload.LogTail(ctx, obs.session.Clients, obs.NodeStates.ByOrdinal[ordinal].Pod) // without the log there is no evidence
 		cause = obs.findStopCauseInLog(log)
 	}
 	return cause.kind == stopUpgradeNeeded && cause.Name == upgrade.Name

@@ -174,7 +174,7 @@ func checkTemplate(ctx context.Context, session *step.Session, snapshot *census.
 func (obs *Observation) CheckEnoughPowerHalted(ctx context.Context, upgrade chain.Upgrade) error {
 	vnet := obs.session.Network
 	entry := network.UpgradeEntry(vnet, upgrade.Name)
-	planSource, ok := obs.upgrader.(haltHeightPlanSource)
+	planSource, ok := obs.planSource.(haltHeightPlanSource)
 	if !ok || entry == nil || entry.HaltHeight == 0 || network.UpgradeRecord(vnet, upgrade.Name) != nil {
 		return nil
 	}
@@ -185,7 +185,7 @@ func (obs *Observation) CheckEnoughPowerHalted(ctx context.Context, upgrade chai
 		if member.Power == 0 {
 			continue
 		}
-		for _, ordinal := range obs.Units.NodesOf(roster.Ordinals{int(member.Ordinal)}) {
+		for _, ordinal := range obs.NodeStates.NodesOf(roster.Ordinals{int(member.Ordinal)}) {
 			executes, err := obs.executesUpgradeBlock(ctx, planSource, ordinal, upgrade, entry.HaltHeight)
 			if err != nil {
 				return err
@@ -216,13 +216,13 @@ func (obs *Observation) CheckEnoughPowerHalted(ctx context.Context, upgrade chai
 		return nil
 	}
 	for _, ordinal := range notHalted {
-		if unknown := obs.Units.ByOrdinal[ordinal].ClusterErr; unknown != nil {
+		if unknown := obs.NodeStates.ByOrdinal[ordinal].ClusterErr; unknown != nil {
 			return unknown
 		}
 	}
 	return haltHeightError{fault.New(fault.Refused,
 		"%s (power %d of %d) did not halt at height %d, so the new binary would have no quorum; no pod was replaced",
-		fault.JoinNames(obs.Units.Layout.Names(notHalted)), notHaltedPower, total, entry.HaltHeight).
+		fault.JoinNames(obs.NodeStates.Layout.Names(notHalted)), notHaltedPower, total, entry.HaltHeight).
 		WithAdvice("%s: %s; if the chain is halted, then run: %s",
 			remedy.RemoveUpgrade.WithText("remove the entry %s", entry.Name), edit.Network(vnet), remedy.Recover())}
 }
@@ -230,7 +230,7 @@ func (obs *Observation) CheckEnoughPowerHalted(ctx context.Context, upgrade chai
 // isFailingBelowHeight reports whether a validator has a single node, and that node keeps failing before it has halted
 // for an upgrade.
 func (obs *Observation) isFailingBelowHeight(ctx context.Context, ordinal int, upgrade chain.Upgrade) bool {
-	return !obs.session.Layout.SharesSigner(ordinal) && plan.CrashesWithoutHaltMessage(obs.Units.ByOrdinal[ordinal].Pod) &&
+	return !obs.session.Layout.SharesSigner(ordinal) && plan.CrashesWithoutHaltMessage(obs.NodeStates.ByOrdinal[ordinal].Pod) &&
 		!obs.hasHaltedFor(ctx, ordinal, upgrade)
 }
 
@@ -239,8 +239,8 @@ func (obs *Observation) isFailingBelowHeight(ctx context.Context, ordinal int, u
 func (obs *Observation) executesUpgradeBlock(
 	ctx context.Context, planSource haltHeightPlanSource, ordinal int, upgrade chain.Upgrade, haltHeight int64,
 ) (bool, error) {
-	switch pod := obs.Units.ByOrdinal[ordinal].Pod; {
-	case obs.Units.UnreadableNodes().Has(ordinal): // its cluster is unreachable, so assume the worst
+	switch pod := obs.NodeStates.ByOrdinal[ordinal].Pod; {
+	case obs.NodeStates.UnreadableNodes().Has(ordinal): // its cluster is unreachable, so assume the worst
 		return true, nil
 	case pod == nil || obs.hasHaltedFor(ctx, ordinal, upgrade):
 		return false, nil

@@ -39,7 +39,7 @@ func TestWhichNodePassesAHaltHeight(t *testing.T) {
 			facts, err := Observe(t.Context(), sessionWithPlan(t, f, chain.Upgrade{}))
 			require.NoError(t, err)
 			planner := haltHeightPlanSource{UpgradePlanReporter: fakeUpgrader{}, nodes: fakeWitness{height: c.executed}, haltEntries: []v1alpha1.UpgradeSpec{entry}}
-			facts.upgrader = planner
+			facts.planSource = planner
 			got, err := facts.executesUpgradeBlock(t.Context(), planner, 0, chain.Upgrade{Name: entry.Name, Height: height}, height)
 			require.NoError(t, err)
 			require.Equal(t, c.want, got)

@@ -168,10 +168,10 @@ func existingHaltSetting(node corev1.Container, variable string) string {
 // effectiveHaltHeight returns the halt height that is set in a node's pod. It returns 0 if the node has reached that
 // height, and turns out to ignore the setting.
 func (obs *Observation) effectiveHaltHeight(ctx context.Context, ordinal int) int64 {
-	height := workload.HaltHeight(workload.NodeContainer(obs.Units.ByOrdinal[ordinal].Pod))
+	height := workload.HaltHeight(workload.NodeContainer(obs.NodeStates.ByOrdinal[ordinal].Pod))
 	if obs.Nodes[ordinal].Height+1 >= height {
 		// If the query fails, the pod's setting is trusted.
-		if ignored, _ := obs.session.ConfirmHaltHeights(ctx, obs.Units, []int{ordinal}); len(ignored) > 0 {
+		if ignored, _ := obs.session.ConfirmHaltHeights(ctx, obs.NodeStates, []int{ordinal}); len(ignored) > 0 {
 			return 0
 		}
 	}

@@ -112,13 +112,13 @@ func (vote *proposalVote) findHandlerEvidence(ctx context.Context, observed *Obs
 	inspector, canInspect := vote.session.Adapter.(chain.Inspector)
 	queriedImages := map[string]bool{}
 	for _, ordinal := range roster.WithoutFollowers(slices.Sorted(maps.Keys(observed.Nodes))) {
-		state := observed.Units.ByOrdinal[ordinal]
+		state := observed.NodeStates.ByOrdinal[ordinal]
 		running := runningBinary{image: workload.NodeContainer(state.Pod).Image}
 		if queriedImages[running.image] {
 			continue
 		}
 		queriedImages[running.image] = true
-		if state.MayRunCosmovisor() {
+		if state.MightRunCosmovisor() {
 			running.image = ""
 		}
 		if canInspect {

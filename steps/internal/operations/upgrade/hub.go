@@ -48,7 +48,7 @@ func AddSecondPeerPath(ctx context.Context, session *step.Session, runner *resta
 	if _, err := runner.Restart(ctx, batch, nil); err != nil {
 		return err
 	}
-	return runner.SettleUpdateStrategies(ctx)
+	return runner.KeepRevisionsOnEviction(ctx)
 }
 
 // findNodeRestartedLast returns the node that an interrupted run may have made a hub, if any. That node's pod was

@@ -27,7 +27,7 @@ func (obs *Observation) exclusionReason(ordinal int, image string) string {
 	if obs.isOnOtherChain(ordinal) {
 		return obs.queryErrors[ordinal].Error()
 	}
-	return plan.FollowerSkipReason(obs.session.Network, obs.Units, ordinal, image)
+	return plan.FollowerSkipReason(obs.session.Network, obs.NodeStates, ordinal, image)
 }
 
 func (obs *Observation) isOnOtherChain(ordinal int) bool {
@@ -43,7 +43,7 @@ func (obs *Observation) includedNodes(nodes roster.Ordinals, image string) roste
 func (obs *Observation) followerObstacles(ctx context.Context, image string) map[int]remedy.Advice {
 	session, obstacles := obs.session, map[int]remedy.Advice{}
 	for _, ordinal := range session.Layout.Followers() {
-		state := obs.Units.ByOrdinal[ordinal]
+		state := obs.NodeStates.ByOrdinal[ordinal]
 		if reason := obs.exclusionReason(ordinal, image); reason != "" {
 			obstacles[ordinal] = remedy.Text(reason)
 			continue
@@ -51,8 +51,8 @@ func (obs *Observation) followerObstacles(ctx context.Context, image string) map
 		if state.Pod == nil || image == "" && !state.IsOutdated { // no pod is deleted
 			continue
 		}
-		bases := map[string]string{state.TemplateRevision: rollout.NewPlanner(session.Network, obs.Units).BaseForImage(ordinal, image)}
-		err := session.RestartChecker(obs.Units).RequireRestartable(ctx, RestartsToCheck(session, obs.Units, roster.Ordinals{ordinal}, image, bases)...)
+		bases := map[string]string{state.TemplateRevision: rollout.NewPlanner(session.Network, obs.NodeStates).BaseForImage(ordinal, image)}
+		err := session.RestartChecker(obs.NodeStates).RequireRestartable(ctx, RestartsToCheck(session, obs.NodeStates, roster.Ordinals{ordinal}, image, bases)...)
 		if err == nil && session.HasRunPermissions() {
 			err = session.Workload.DryRunRestart(ctx, state.Pod)
 		}
@@ -67,7 +67,7 @@ func (obs *Observation) followerObstacles(ctx context.Context, image string) map
 // upgraded. It ignores a follower that another tool manages, because that tool upgrades it; the plan only warns about
 // it.
 func checkSentriesUpgradable(ctx context.Context, session *step.Session, states *workload.NodeStates, image string) error {
-	obstacles := (&Observation{session: session, Units: states}).followerObstacles(ctx, image)
+	obstacles := (&Observation{session: session, NodeStates: states}).followerObstacles(ctx, image)
 	maps.DeleteFunc(obstacles, func(ordinal int, _ remedy.Advice) bool {
 		return states.ByOrdinal[ordinal].TemplateImage == "" || states.ByOrdinal[ordinal].Controller != ""
 	})
@@ -110,7 +110,7 @@ func (obs *Observation) leftBehindWarnings(ctx context.Context, snapshot *census
 			warnings = append(warnings, remedy.Text(session.Layout.DisplayName(ordinal)+" "+note))
 		}
 	}
-	if pods, err := workload.UnmanagedPods(ctx, session.Clients, obs.Units); err != nil {
+	if pods, err := workload.UnmanagedPods(ctx, session.Clients, obs.NodeStates); err != nil {
 		warnings = append(warnings, remedy.New("the nodes that this network does not manage are unknown: %s", step.ErrorAdvice(err)))
 	} else if len(pods) > 0 {
 		warnings = append(warnings, remedy.New(
@@ -140,7 +140,7 @@ func followersWithoutHaltHeight(session *step.Session, snapshot *census.Census, 
 // that follower otherwise, because its image may differ from the validators' previous images.
 func (run *upgradeRun) recordAddedFollowers(ctx context.Context, observed *Observation) {
 	for _, o := range roster.FollowersAmong(run.targetNodes) {
-		state := observed.Units.ByOrdinal[o]
+		state := observed.NodeStates.ByOrdinal[o]
 		if state.Pod == nil || state.RunsCosmovisor || run.hasUpgradeTransition(o) {
 			continue
 		}

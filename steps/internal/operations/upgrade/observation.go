@@ -11,8 +11,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/adapters"
 	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -26,8 +26,8 @@ import (
 // Observation is what the pods and the chain nodes show about upgrades at one moment. It needs no working node, so it
 // is also available on a halted chain whose nodes have exited.
 type Observation struct {
-	Units *workload.NodeStates
-	Nodes map[int]chain.Node
+	NodeStates *workload.NodeStates
+	Nodes      map[int]chain.Node
 	// Head is the height of the most advanced synced node, and HeadEndpoint is that node's address. Head is 0 if no
 	// synced node responds.
 	Head         int64
@@ -40,7 +40,7 @@ type Observation struct {
 	FromExternalNode bool
 
 	session     *step.Session
-	upgrader    chain.UpgradePlanReporter
+	planSource  chain.UpgradePlanReporter
 	stopCauses  map[int]stopCause // caches stopCauseOf, by ordinal
 	queryErrors map[int]error     // why the nodes that are missing in Nodes did not respond
 }
@@ -78,7 +78,7 @@ func (obs *Observation) consultExternalNodes(ctx context.Context) error {
 	})
 	slices.SortStableFunc(externalNodes, func(a, b census.Witness) int { return cmp.Compare(b.Node.Height, a.Node.Height) })
 	for _, external := range externalNodes {
-		if planned, err := obs.upgrader.PlannedUpgradeAt(ctx, external.Endpoint); err == nil {
+		if planned, err := obs.planSource.PlannedUpgradeAt(ctx, external.Endpoint); err == nil {
 			obs.Head, obs.HeadEndpoint, obs.Planned, obs.FromExternalNode = external.Node.Height, external.Endpoint, planned, true
 			break
 		}
@@ -89,7 +89,7 @@ func (obs *Observation) consultExternalNodes(ctx context.Context) error {
 // isPastHaltHeight reports whether a height is at or above a pending halt height. An external node at such a height
 // does not show whether the other validators have halted, because the chain keeps no record of a halt height.
 func (obs *Observation) isPastHaltHeight(height int64) bool {
-	planSource, ok := obs.upgrader.(haltHeightPlanSource)
+	planSource, ok := obs.planSource.(haltHeightPlanSource)
 	return ok && slices.ContainsFunc(planSource.haltEntries, func(entry v1alpha1.UpgradeSpec) bool { return height >= entry.HaltHeight })
 }
 
@@ -107,7 +107,7 @@ func observeNodes(ctx context.Context, session *step.Session) (*Observation, err
 	if err != nil {
 		return nil, err
 	}
-	observed := &Observation{Units: states, session: session, upgrader: upgrader, stopCauses: map[int]stopCause{}}
+	observed := &Observation{NodeStates: states, session: session, planSource: upgrader, stopCauses: map[int]stopCause{}}
 	running := slices.Sorted(maps.Keys(states.Pods()))
 	observed.Nodes, observed.queryErrors = session.QueryNodeStatus(ctx, running)
 	running = roster.WithoutFollowers(running) // a node without a validator may have another binary, or no halt height
@@ -115,7 +115,7 @@ func observeNodes(ctx context.Context, session *step.Session) (*Observation, err
 	for _, ordinal := range running {
 		// If a crashed node has logged a halt for an upgrade above Head, the responding nodes are lagging, and may not
 		// know the plan. Ignore their view, so that the plan is taken from the logs below.
-		if _, responds := observed.Nodes[ordinal]; !responds && !control.Disabled("stale-witness") {
+		if _, responds := observed.Nodes[ordinal]; !responds && !guardswitch.DisabledByTest("stale-witness") {
 			if cause := observed.stopCauseOf(ctx, ordinal); cause.kind == stopUpgradeNeeded && cause.Height > observed.Head+1 {
 				observed.Head, observed.HeadEndpoint = 0, ""
 			}
@@ -143,18 +143,18 @@ func (obs *Observation) takePlanFromHaltedNodes(ctx context.Context, running []i
 	queriedImages := map[string]bool{}
 	for _, ordinal := range running {
 		node, responds := obs.Nodes[ordinal]
-		endpoint, image := census.Endpoint(obs.session.Network, ordinal), workload.NodeContainer(obs.Units.ByOrdinal[ordinal].Pod).Image
+		endpoint, image := census.Endpoint(obs.session.Network, ordinal), workload.NodeContainer(obs.NodeStates.ByOrdinal[ordinal].Pod).Image
 		if endpoint == obs.HeadEndpoint {
 			queriedImages[image] = true
 		}
 		var planned chain.Upgrade
 		switch {
-		case control.Disabled("witness-with-the-new-binary"):
+		case guardswitch.DisabledByTest("witness-with-the-new-binary"):
 		case !responds && obs.stopCauseOf(ctx, ordinal).kind == stopUpgradeNeeded:
 			planned, endpoint = obs.stopCauseOf(ctx, ordinal).Upgrade, obs.HeadEndpoint
 		case responds && node.Height == obs.Head && !queriedImages[image]:
 			queriedImages[image] = true
-			planned, _ = obs.upgrader.PlannedUpgradeAt(ctx, endpoint) // a failed query counts as no plan
+			planned, _ = obs.planSource.PlannedUpgradeAt(ctx, endpoint) // a failed query counts as no plan
 		}
 		if planned.Height == obs.Head {
 			obs.HeadEndpoint, obs.Planned = endpoint, planned
@@ -205,7 +205,7 @@ func (obs *Observation) chooseHeadNode(ctx context.Context, running []int) {
 
 // AppliedAt returns the height at which the head node applied an upgrade, or 0 if it has not.
 func (obs *Observation) AppliedAt(ctx context.Context, upgrade chain.Upgrade) (int64, error) {
-	if history, ok := obs.upgrader.(chain.UpgradeHistory); ok && upgrade.Name != "" && obs.Head > 0 {
+	if history, ok := obs.planSource.(chain.UpgradeHistory); ok && upgrade.Name != "" && obs.Head > 0 {
 		return history.AppliedUpgrade(ctx, obs.HeadEndpoint, upgrade.Name)
 	}
 	if obs.Head > upgrade.Height {
@@ -252,7 +252,7 @@ func (obs *Observation) stopCauseOf(ctx context.Context, ordinal int) stopCause 
 		return cause
 	}
 	var cause stopCause
-	pod := obs.Units.ByOrdinal[ordinal].Pod
+	pod := obs.NodeStates.ByOrdinal[ordinal].Pod
 	_, responds := obs.Nodes[ordinal]
 	exit := workload.LastExit(pod)
 	if exit != nil && !responds {
@@ -274,8 +274,8 @@ func (obs *Observation) hasHaltedFor(ctx context.Context, ordinal int, upgrade c
 	node, responds := obs.Nodes[ordinal]
 	// The height or a crash alone is no evidence, because a node may be passing through the height, or fail for another
 	// cause. Only this branch, which disables the safety check, accepts them.
-	if control.Disabled("upgrade-evidence") {
-		return node.Height == upgrade.Height || !responds && workload.StartupProblem(obs.Units.ByOrdinal[ordinal].Pod) != ""
+	if guardswitch.DisabledByTest("upgrade-evidence") {
+		return node.Height == upgrade.Height || !responds && workload.StartupProblem(obs.NodeStates.ByOrdinal[ordinal].Pod) != ""
 	}
 	if entry := network.UpgradeEntry(obs.session.Network, upgrade.Name); entry != nil && entry.HaltHeight > 0 && upgrade.Height > entry.HaltHeight {
 		return obs.hasHaltedOneBlockLate(ctx, ordinal, upgrade)
@@ -283,7 +283,7 @@ func (obs *Observation) hasHaltedFor(ctx context.Context, ordinal int, upgrade c
 	if responds && node.Height == upgrade.Height {
 		// A node that has halted still has the plan in its state. A node that is only passing through the height does
 		// not.
-		nodePlan, err := obs.upgrader.PlannedUpgradeAt(ctx, census.Endpoint(obs.session.Network, ordinal))
+		nodePlan, err := obs.planSource.PlannedUpgradeAt(ctx, census.Endpoint(obs.session.Network, ordinal))
 		if err == nil && nodePlan.Height == upgrade.Height && matchesName(nodePlan, upgrade) {
 			return true
 		}

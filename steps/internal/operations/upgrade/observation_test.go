@@ -64,7 +64,7 @@ func TestWhichNodeHasHaltedForAnUpgrade(t *testing.T) {
 			s := &step.Session{}
 			s.Network = &v1alpha1.ValidatorNetwork{}
 			pod := &corev1.Pod{Status: corev1.PodStatus{Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}}}
-			f := &Observation{Units: &workload.NodeStates{ByOrdinal: map[int]workload.NodeState{0: {Pod: pod}}}, Nodes: map[int]chain.Node{}, session: s, upgrader: fakeUpgrader{plan: c.plan}, stopCauses: map[int]stopCause{}}
+			f := &Observation{NodeStates: &workload.NodeStates{ByOrdinal: map[int]workload.NodeState{0: {Pod: pod}}}, Nodes: map[int]chain.Node{}, session: s, planSource: fakeUpgrader{plan: c.plan}, stopCauses: map[int]stopCause{}}
 			if c.height > 0 {
 				f.Nodes[0] = chain.Node{Height: c.height}
 			}

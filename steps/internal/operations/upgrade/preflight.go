@@ -16,7 +16,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/internal/step/admission"
+	"github.com/rollcall-dev/rollcall/internal/step/precondition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
@@ -37,22 +37,22 @@ func preflight(ctx context.Context, session *step.Session, states *workload.Node
 			continue
 		}
 		// This node is scaled to zero. The upgrade changes only its pod template, from which it may start later.
-		subject := admission.Subject{Session: session, Ordinal: ordinal, Purpose: admission.Upgrade, Action: admission.Start, Plan: &admission.Plan{}}
-		if err := admission.CheckAll(ctx, subject); err != nil {
+		subject := precondition.Subject{Session: session, Ordinal: ordinal, Purpose: precondition.Upgrade, Action: precondition.Start, Plan: &precondition.Plan{}}
+		if err := precondition.CheckAll(ctx, subject); err != nil {
 			return err
 		}
 	}
-	if err := gate.CheckPlannedRestarts(ctx, session, states, admission.Upgrade, restarts, nil); err != nil || !session.HasRunPermissions() {
+	if err := gate.CheckPlannedRestarts(ctx, session, states, precondition.Upgrade, restarts, nil); err != nil || !session.HasRunPermissions() {
 		return err
 	}
 	return workload.DryRunCreateBlockedPods(ctx, session.Clients, states)
 }
 
-// checkMayStart returns an error if the safety checks forbid a new pod for a node, for example because its Secret holds
+// checkStartAllowed returns an error if the safety checks forbid a new pod for a node, for example because its Secret holds
 // the wrong key. Such a node must keep its old pod template too. Otherwise a recreated pod would pass the height with
 // that key.
-func checkMayStart(ctx context.Context, session *step.Session, ordinal int) error {
-	return admission.CheckAll(ctx, admission.Subject{Session: session, Ordinal: ordinal, Purpose: admission.Upgrade, Action: admission.Start})
+func checkStartAllowed(ctx context.Context, session *step.Session, ordinal int) error {
+	return precondition.CheckAll(ctx, precondition.Subject{Session: session, Ordinal: ordinal, Purpose: precondition.Upgrade, Action: precondition.Start})
 }
 
 // refusedStartWarnings names the nodes that would keep their pods at the height. These nodes cause no error, because
@@ -62,7 +62,7 @@ func refusedStartWarnings(ctx context.Context, session *step.Session, nodes rost
 		return nil
 	}
 	for _, o := range nodes {
-		if err := checkMayStart(ctx, session, o); fault.HasCode(err, fault.Refused) {
+		if err := checkStartAllowed(ctx, session, o); fault.HasCode(err, fault.Refused) {
 			warnings = append(warnings, remedy.New("%s would not be upgraded: %s", session.Layout.DisplayName(o), step.ErrorAdvice(err)))
 		}
 	}
@@ -84,10 +84,10 @@ func (run *upgradeRun) warnOfObstacles(ctx context.Context, observed *Observatio
 	ctx, cancel := context.WithTimeout(ctx, obstacleCheckInterval/4) // keep the check short, because the nodes may halt meanwhile
 	defer cancel()
 	for _, ordinal := range roster.WithoutFollowers(run.targetNodes) {
-		if !run.needsNewBinary(ordinal, observed.Units.ByOrdinal[ordinal]) {
+		if !run.needsNewBinary(ordinal, observed.NodeStates.ByOrdinal[ordinal]) {
 			continue
 		}
-		err := cmp.Or(admission.CheckKeyForUpgrade(ctx, run.session, ordinal), checkScheduling(ctx, run.session, observed.Units, ordinal))
+		err := cmp.Or(precondition.CheckKeyForUpgrade(ctx, run.session, ordinal), checkScheduling(ctx, run.session, observed.NodeStates, ordinal))
 		if fault.HasCode(err, fault.Refused) {
 			run.lastWarning = remedy.New("%s: %s", Describe(run.record.Name, run.record.Height), step.ErrorAdvice(err))
 			break
@@ -119,12 +119,12 @@ func (run *upgradeRun) missingKeyAdvice(ctx context.Context, ordinals roster.Ord
 		if otherWork {
 			continue
 		}
-		err := admission.CheckStakedKeyForUpgrade(ctx, run.session, o)
+		err := precondition.CheckStakedKeyForUpgrade(ctx, run.session, o)
 		if !fault.HasCode(err, fault.Refused) {
 			continue
 		}
 		fix := remedy.RestoreKey.WithText("restore the staked key in the Secret")
-		if errors.Is(err, admission.ErrReturnedKey) {
+		if errors.Is(err, precondition.ErrReturnedKey) {
 			fix = remedy.RemovePrivateKey.WithText("replace the private key with its public key in the Secret")
 		}
 		return remedy.New("%s of %s, then run: %s", fix, run.session.Layout.Name(o), remedy.Upgrade())

@@ -34,16 +34,16 @@ func observeAndCheckHandler(ctx context.Context, session *step.Session) (*Observ
 	if observed.FromExternalNode || atHeight {
 		return observed, nil
 	}
-	validators := observed.Units.Layout.ValidatorsOf(slices.Sorted(maps.Keys(observed.Units.Pods())))
+	validators := observed.NodeStates.Layout.ValidatorsOf(slices.Sorted(maps.Keys(observed.NodeStates.Pods())))
 	name, stopped := observed.findPrematurelyStopped(ctx, validators)
 	if !plan.HaveThirdOfPower(session.Network, stopped, validators) {
 		return observed, nil
 	}
-	image := workload.NodeContainer(observed.Units.ByOrdinal[stopped[0]].Pod).Image
+	image := workload.NodeContainer(observed.NodeStates.ByOrdinal[stopped[0]].Pod).Image
 	return observed, fault.New(fault.Chain, "the validators have stopped before the height of upgrade %q, because %s already has its handler",
 		name, image).
 		Because("%s logged BINARY UPDATED BEFORE TRIGGER, as does every binary with that handler",
-			fault.JoinNames(observed.Units.Layout.Names(stopped))).
+			fault.JoinNames(observed.NodeStates.Layout.Names(stopped))).
 		WithAdvice("restart the chain with a compatible binary that lacks the handler: %s; then %s; "+
 			"without such a binary, start the chain again from its genesis, and run: %s",
 			remedy.RecoverWith("IMAGE"), remedy.RunCommandAgain, remedy.ForgetChain())
@@ -54,7 +54,7 @@ func observeAndCheckHandler(ctx context.Context, session *step.Session) (*Observ
 func (obs *Observation) findPrematurelyStopped(ctx context.Context, validators roster.Ordinals) (name string, stopped roster.Ordinals) {
 	readLogs := true
 	for _, ordinal := range validators {
-		cause, pod := obs.stopCauseOf(ctx, ordinal), obs.Units.ByOrdinal[ordinal].Pod
+		cause, pod := obs.stopCauseOf(ctx, ordinal), obs.NodeStates.ByOrdinal[ordinal].Pod
 		node, responds := obs.Nodes[ordinal]
 		stale := responds && obs.session.Now().Sub(node.BlockTime) > staleBlockAge
 		if readLogs && stale && workload.IsReady(pod) {
@@ -73,7 +73,7 @@ func (obs *Observation) findPrematurelyStopped(ctx context.Context, validators r
 
 // wouldReplacePod reports whether an upgrade has not started, and would replace a validator's pod.
 func (obs *Observation) wouldReplacePod(ordinal int, name string) bool {
-	entry, state := network.UpgradeEntry(obs.session.Network, name), obs.Units.ByOrdinal[ordinal]
+	entry, state := network.UpgradeEntry(obs.session.Network, name), obs.NodeStates.ByOrdinal[ordinal]
 	switch {
 	case entry == nil || network.UpgradeRecord(obs.session.Network, name) != nil:
 		return false

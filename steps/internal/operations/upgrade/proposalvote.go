@@ -144,7 +144,7 @@ func manualVoteAdvice(target Target) remedy.Advice {
 // needsVote reports whether a proposal is needed. No proposal is needed if the chain already plans the upgrade, or if
 // this run repeats or continues an upgrade that has started.
 func needsVote(ctx context.Context, session *step.Session, observed *Observation, target Target) (bool, error) {
-	started, incomplete := session.Network.Status.Upgrades, IsIncomplete(session.Network, observed.Units)
+	started, incomplete := session.Network.Status.Upgrades, IsIncomplete(session.Network, observed.NodeStates)
 	switch isNewest := len(started) > 0 && started[0].Name == target.Propose; {
 	case observed.Planned.Name == target.Propose:
 		return false, nil

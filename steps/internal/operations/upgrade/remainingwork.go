@@ -9,7 +9,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
@@ -79,26 +79,26 @@ func canFixTemplate(vnet *v1alpha1.ValidatorNetwork, record v1alpha1.UpgradeStat
 	return rollout.UpgradeThatOutdates(vnet, state.TemplateRevision, state.TemplateImage) == nil || record.Image != "" && state.TemplateImage != record.Image
 }
 
-// mayDowngrade reports whether it is safe to give the previous revision back to a pod that got the new binary too
+// canDowngradeSafely reports whether it is safe to give the previous revision back to a pod that got the new binary too
 // early. If the pod shares its StatefulSet, any other pod that is recreated during the downgrade gets the previous
 // revision too. That risk is acceptable only if the chain has stopped at the upgrade, and might need this validator to
 // resume.
-func (obs *Observation) mayDowngrade(record v1alpha1.UpgradeStatus, ordinal int, chainStopped bool) bool {
-	states := obs.Units
+func (obs *Observation) canDowngradeSafely(record v1alpha1.UpgradeStatus, ordinal int, chainStopped bool) bool {
+	states := obs.NodeStates
 	if passedHeight := max(obs.Head, obs.session.Network.Status.Height) > record.Height+1; passedHeight && !obs.FromExternalNode &&
 		len(states.ExpectedValidators()) > 1 {
 		chainStopped = false // the chain has stopped later, for another cause
 	}
 	return slices.Contains(record.PreviousRevisions, states.ByOrdinal[ordinal].CurrentRevision) &&
-		(!states.SharesStatefulSet(ordinal) || chainStopped || control.Disabled("shared-downgrade"))
+		(!states.SharesStatefulSet(ordinal) || chainStopped || guardswitch.DisabledByTest("shared-downgrade"))
 }
 
 // hasPodToDowngrade reports whether a pod has got the binary of a started upgrade too early, and may get the previous
 // binary again.
 func (obs *Observation) hasPodToDowngrade(ctx context.Context, name string, snapshot *census.Census) bool {
 	record := network.UpgradeRecord(obs.session.Network, name)
-	return record != nil && slices.ContainsFunc(obs.Units.ExpectedNodes(), func(o int) bool {
-		return obs.hasBinaryTooEarly(ctx, o, chain.Upgrade{Name: name}) && obs.mayDowngrade(*record, o, getsNoBlocks(snapshot))
+	return record != nil && slices.ContainsFunc(obs.NodeStates.ExpectedNodes(), func(o int) bool {
+		return obs.hasBinaryTooEarly(ctx, o, chain.Upgrade{Name: name}) && obs.canDowngradeSafely(*record, o, getsNoBlocks(snapshot))
 	})
 }
 
@@ -108,12 +108,12 @@ func (obs *Observation) RemainingWork(ctx context.Context, snapshot *census.Cens
 	vnet := obs.session.Network
 	record, stalled := vnet.Status.Upgrades[0], false
 	entry := network.UpgradeEntry(vnet, record.Name)
-	if reachableAgain, _ := splitDeferredNodes(record, obs.Units); len(reachableAgain) > 0 {
-		return "the cluster of " + obs.Units.Layout.DisplayName(reachableAgain[0]) + " responds again", true
+	if reachableAgain, _ := splitDeferredNodes(record, obs.NodeStates); len(reachableAgain) > 0 {
+		return "the cluster of " + obs.NodeStates.Layout.DisplayName(reachableAgain[0]) + " responds again", true
 	}
-	unreachable := obs.Units.UnreadableNodes()
+	unreachable := obs.NodeStates.UnreadableNodes()
 	if len(unreachable) > 0 {
-		work = describeDeferred(obs.Units, unreachable)
+		work = describeDeferred(obs.NodeStates, unreachable)
 	}
 	for _, ordinal := range nodesBeingUpgraded(vnet).Without(unreachable) {
 		pendingWork := network.TransitionOf(vnet, ordinal)
@@ -122,14 +122,14 @@ func (obs *Observation) RemainingWork(ctx context.Context, snapshot *census.Cens
 		unblocked := snapshot != nil && !snapshot.IsHalted() && plan.CanResumeTransition(snapshot, ordinal, pendingWork)
 		imageChanged := entry != nil && entry.Image != record.Image
 		if pendingWork.Stalled == "" || unblocked || imageChanged {
-			return obs.Units.Layout.DisplayName(ordinal) + " is not proven to sign with the new binary", true
+			return obs.NodeStates.Layout.DisplayName(ordinal) + " is not proven to sign with the new binary", true
 		}
 		work, stalled = pendingWork.Stalled, true
 	}
 	if !record.Applied && !stalled {
 		return "no upgraded validator has signed a block yet", true
 	}
-	for _, ordinal := range obs.includedNodes(obs.Units.ExpectedNodes(), record.Image) {
+	for _, ordinal := range obs.includedNodes(obs.NodeStates.ExpectedNodes(), record.Image) {
 		work, actionable = obs.remainingWorkOfNode(ctx, snapshot, ordinal, work)
 		if actionable {
 			return work, true
@@ -144,13 +144,13 @@ func (obs *Observation) remainingWorkOfNode(ctx context.Context, snapshot *censu
 	vnet := obs.session.Network
 	record := vnet.Status.Upgrades[0]
 	upgrade := chain.Upgrade{Name: record.Name, Height: record.Height}
-	state, displayName := obs.Units.ByOrdinal[ordinal], obs.Units.Layout.DisplayName(ordinal)
+	state, displayName := obs.NodeStates.ByOrdinal[ordinal], obs.NodeStates.Layout.DisplayName(ordinal)
 	pendingWork := network.TransitionOf(vnet, ordinal)
 	switch {
 	// RemainingWork has already reported this node's transition.
 	case pendingWork != nil && pendingWork.Kind == v1alpha1.TransitionUpgrade && !wouldLoseBinary(vnet, record, state):
 	case awaitsReplacementPod(vnet, state):
-	case rollout.UpgradeThatOutdatesPod(vnet, state) != nil && checkMayStart(ctx, obs.session, ordinal) != nil:
+	case rollout.UpgradeThatOutdatesPod(vnet, state) != nil && checkStartAllowed(ctx, obs.session, ordinal) != nil:
 		work = displayName + " is not restarted while its Secret holds another private key, or that of a remote signer or of another network"
 	case rollout.UpgradeThatOutdatesPod(vnet, state) != nil && obs.hasHaltedFor(ctx, ordinal, upgrade):
 		work = displayName + " has halted with the previous binary"
@@ -160,12 +160,12 @@ func (obs *Observation) remainingWorkOfNode(ctx context.Context, snapshot *censu
 		work += ", and its pod template still has that binary"
 	case state.Pod != nil && obs.hasBinaryTooEarly(ctx, ordinal, upgrade) && slices.Contains(record.PreviousRevisions, state.CurrentRevision):
 		work = displayName + " has the new binary below the height"
-		if obs.mayDowngrade(record, ordinal, getsNoBlocks(snapshot)) {
+		if obs.canDowngradeSafely(record, ordinal, getsNoBlocks(snapshot)) {
 			return work, true
 		}
 		work += fmt.Sprintf(", and needs a snapshot from above height %d", record.Height)
 	case rollout.UpgradeThatOutdatesNextPod(vnet, state) != nil && obs.needsNewTemplate(ordinal):
-		work = "a lost pod of " + obs.Units.Layout.Workload(ordinal).String() + " would get the previous binary"
+		work = "a lost pod of " + obs.NodeStates.Layout.Workload(ordinal).String() + " would get the previous binary"
 		if canFixTemplate(vnet, record, state) {
 			return work, true
 		}
@@ -177,7 +177,7 @@ func (obs *Observation) remainingWorkOfNode(ctx context.Context, snapshot *censu
 
 // needsNewTemplate reports whether a node's pod must get the new binary if it is deleted and recreated now.
 func (obs *Observation) needsNewTemplate(ordinal int) bool {
-	states, vnet := obs.Units, obs.session.Network
+	states, vnet := obs.NodeStates, obs.session.Network
 	if !states.SharesStatefulSet(ordinal) {
 		return rollout.UpgradeThatOutdatesPod(vnet, states.ByOrdinal[ordinal]) == nil
 	}

@@ -5,14 +5,14 @@ import (
 	"context"
 
 	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/internal/step/admission"
+	"github.com/rollcall-dev/rollcall/internal/step/precondition"
 )
 
 // This file runs the safety checks of package restartcheck for the pods of a halted chain. Some checks are skipped,
@@ -43,7 +43,7 @@ func RestartsToCheck(
 // exists. A halted node then gets the current pod template instead of that revision.
 func refersToMissingObject(ctx context.Context, session *step.Session, states *workload.NodeStates, ordinal int, revision string) (bool, error) {
 	result, err := session.RestartChecker(states).Check(ctx, restartcheck.ReferencesCheck, restartcheck.Restart{Ordinal: ordinal, Revision: revision})
-	return result.Verdict == restartcheck.Refused && !control.Disabled("pruned-reference"), err
+	return result.Verdict == restartcheck.Refused && !guardswitch.DisabledByTest("pruned-reference"), err
 }
 
 // checkHaltedPodReplaceable returns an error if the pod of a halted node must stay: its data would be lost, or the
@@ -75,11 +75,11 @@ func requireAnyPodReplaceable(ctx context.Context, session *step.Session, states
 	for _, change := range upgradePlan.Changes {
 		o, image := change.Ordinal, upgradePlan.RollingRestart.Upgrade.RequestedImage
 		// A Subject without a Plan gets only the checks that still apply on a halted chain.
-		subject := admission.Subject{
-			Session: session, Ordinal: o, Purpose: admission.Upgrade, Action: admission.Replace,
-			Units: states, Revision: cmp.Or(rollout.NewPlanner(session.Network, states).BaseForImage(o, image), states.ByOrdinal[o].TemplateRevision),
+		subject := precondition.Subject{
+			Session: session, Ordinal: o, Purpose: precondition.Upgrade, Action: precondition.Replace,
+			NodeStates: states, Revision: cmp.Or(rollout.NewPlanner(session.Network, states).BaseForImage(o, image), states.ByOrdinal[o].TemplateRevision),
 		}
-		err := cmp.Or(checkHaltedPodReplaceable(ctx, session, states, o, image), admission.CheckAll(ctx, subject))
+		err := cmp.Or(checkHaltedPodReplaceable(ctx, session, states, o, image), precondition.CheckAll(ctx, subject))
 		if !fault.HasCode(err, fault.Refused) {
 			return nil
 		}

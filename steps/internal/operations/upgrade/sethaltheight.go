@@ -25,7 +25,7 @@ import (
 // validators. It returns a fresh snapshot of the pods and the chain, and the change that the pods still need. It
 // changes nothing in a dry run, or if the user has named the validators to restart.
 func SetHaltHeight(
-	ctx context.Context, session *step.Session, timeouts readiness.Patience, snapshot *census.Census,
+	ctx context.Context, session *step.Session, timeouts readiness.Timeouts, snapshot *census.Census,
 ) (*census.Census, plan.HaltHeightChange, error) {
 	session.ReadIgnoredHaltHeights(ctx, snapshot)
 	change := plan.PendingHaltHeight(session.Network, snapshot, session.DesiredValidators)
@@ -80,7 +80,7 @@ func recheckTemplates(ctx context.Context, session *step.Session, snapshot *cens
 // no user has asked to deploy the edits.
 func writeHaltHeight(ctx context.Context, session *step.Session, runner *restart.Runner, states *workload.NodeStates, change plan.HaltHeightChange) error {
 	var updates []workload.Update
-	planner, seen := runner.RolloutFacts(states), map[string]bool{}
+	planner, seen := runner.RolloutPlanner(states), map[string]bool{}
 	for _, ordinal := range slices.Concat(change.PodsToRestart, change.TemplatesToEdit) {
 		state, update := states.ByOrdinal[ordinal], workload.Update{Ordinal: ordinal, HaltHeight: &change.Height, HaltVariable: change.Variables[ordinal]}
 		if seen[state.TemplateRevision] {

@@ -17,16 +17,16 @@ import (
 // planTemplates returns the changes that write the image, and that keep recreated pods from getting the previous
 // revision.
 func (run *upgradeRun) planTemplates(next nextAction, bases map[string]string) []workload.Update {
-	planner := run.runner.RolloutFacts(next.units)
+	planner := run.runner.RolloutPlanner(next.nodeStates)
 	var usedHaltHeights []int64
 	declaredHaltHeight := haltHeightOf(run.session, run.record.Name)
 	if declaredHaltHeight > 0 || run.record.Image != "" && slices.Contains(planner.HaltHeights(), run.record.Height) {
 		usedHaltHeights = []int64{run.record.Height, cmp.Or(declaredHaltHeight, run.record.Height)}
 	}
 	nodesBelowHeight := slices.DeleteFunc(run.targetNodes.Without(next.haltedNodes), func(o int) bool {
-		return !run.stillNeedsPreviousBinary(o, next.units.ByOrdinal[o])
+		return !run.stillNeedsPreviousBinary(o, next.nodeStates.ByOrdinal[o])
 	})
-	nodes := slices.DeleteFunc(slices.Clone(run.targetNodes), func(o int) bool { return isWholeSetBehind(next.units, o, nodesBelowHeight.Has) })
+	nodes := slices.DeleteFunc(slices.Clone(run.targetNodes), func(o int) bool { return isWholeSetBehind(next.nodeStates, o, nodesBelowHeight.Has) })
 	return planner.UpdatesToDeploy(rollout.ImageDeployment{
 		Image: run.record.Image, Bases: bases, ChainResumed: run.record.Applied, StartedByUser: run.retryRequested, IsLateCleanup: run.onlyLateNodesRemain,
 		HaltHeightsToRemove: usedHaltHeights,
@@ -42,7 +42,7 @@ func (run *upgradeRun) writeTemplates(ctx context.Context, next nextAction) erro
 	if run.started {
 		phase = phaseAfterStart
 	}
-	bases, err := baseRevisionsForUpgrade(ctx, run.session, next.units, run.targetNodes, run.record.Image, phase)
+	bases, err := baseRevisionsForUpgrade(ctx, run.session, next.nodeStates, run.targetNodes, run.record.Image, phase)
 	if fault.HasCode(err, fault.Config) { // continue regardless, because the chain stays halted until the nodes get the image
 		run.session.Log.Warn("the upgrade deploys a pending pod template, because the running revision is unreadable", "error", err)
 	} else if err != nil {
@@ -57,12 +57,12 @@ func (run *upgradeRun) writeTemplates(ctx context.Context, next nextAction) erro
 	}
 	// Report each reverted template only once, because a GitOps tool may apply the same template many times.
 	updates = slices.DeleteFunc(updates, func(update workload.Update) bool {
-		return update.BaseRevision == "" || run.reportedTemplates[next.units.ByOrdinal[update.Ordinal].TemplateRevision]
+		return update.BaseRevision == "" || run.reportedTemplates[next.nodeStates.ByOrdinal[update.Ordinal].TemplateRevision]
 	})
 	for _, update := range updates {
-		run.reportedTemplates[next.units.ByOrdinal[update.Ordinal].TemplateRevision] = true
+		run.reportedTemplates[next.nodeStates.ByOrdinal[update.Ordinal].TemplateRevision] = true
 	}
-	gate.ReportReverted(ctx, run.session, next.units, updates)
+	gate.ReportReverted(ctx, run.session, next.nodeStates, updates)
 	return nil
 }
 

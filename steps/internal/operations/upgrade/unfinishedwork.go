@@ -7,14 +7,14 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/internal/step/admission"
+	"github.com/rollcall-dev/rollcall/internal/step/precondition"
 	"github.com/rollcall-dev/rollcall/internal/transition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
@@ -50,7 +50,7 @@ func rollBackFailedRestarts(ctx context.Context, session *step.Session, runner *
 	for _, ordinal := range network.NodesInTransition(session.Network) {
 		pendingWork, state := runner.PendingTransition(ordinal), states.ByOrdinal[ordinal]
 		switch {
-		case pendingWork.Stalled != "" || workload.IsReady(state.Pod) || control.Disabled("rollback-before-upgrade"):
+		case pendingWork.Stalled != "" || workload.IsReady(state.Pod) || guardswitch.DisabledByTest("rollback-before-upgrade"):
 		// The entry in spec.upgrades has no image, so only the pod template holds the new binary. A rollback that has
 		// to rewrite the template would lose it.
 		case upgrade.Image == "" && (state.CurrentRevision == "" || state.OnDeleteReason != ""):
@@ -127,18 +127,18 @@ func finishPreviousUpgrade(ctx context.Context, session *step.Session, runner *r
 	previous := chain.Upgrade{Name: record.Name, Height: record.Height}
 	// A user may have put the next upgrade's image into a pod template already. That template must not be overwritten.
 	hasOtherImage := func(o int) bool {
-		return observed.Units.ByOrdinal[o].TemplateImage != record.Image && observed.exclusionReason(o, record.Image) == ""
+		return observed.NodeStates.ByOrdinal[o].TemplateImage != record.Image && observed.exclusionReason(o, record.Image) == ""
 	}
-	lateNodes := slices.DeleteFunc(observed.includedNodes(observed.Units.ExpectedNodes(), record.Image), func(o int) bool {
-		return rollout.UpgradeThatOutdatesPod(vnet, observed.Units.ByOrdinal[o]) == nil || !observed.hasHaltedFor(ctx, o, previous)
+	lateNodes := slices.DeleteFunc(observed.includedNodes(observed.NodeStates.ExpectedNodes(), record.Image), func(o int) bool {
+		return rollout.UpgradeThatOutdatesPod(vnet, observed.NodeStates.ByOrdinal[o]) == nil || !observed.hasHaltedFor(ctx, o, previous)
 	})
 	switch {
-	case len(lateNodes) == 0 || slices.ContainsFunc(observed.Units.ExpectedNodes(), hasOtherImage):
+	case len(lateNodes) == 0 || slices.ContainsFunc(observed.NodeStates.ExpectedNodes(), hasOtherImage):
 	case observed.Head > 0 && observed.Head < next.Height:
 		const requestedByUser = false
 		_, err = deploy(ctx, session, runner, handovers, previous, step.WaitLimit{}, requestedByUser)
 	default:
-		err = replaceWithoutVerifying(ctx, session, runner, observed.Units, lateNodes)
+		err = replaceWithoutVerifying(ctx, session, runner, observed.NodeStates, lateNodes)
 	}
 	return ignoreUnlessFatal(ctx, session, err, Describe(previous.Name, previous.Height))
 }
@@ -150,7 +150,7 @@ func replaceWithoutVerifying(
 	ctx context.Context, session *step.Session, runner *restart.Runner, states *workload.NodeStates, lateNodes roster.Ordinals,
 ) error {
 	lateNodes = slices.DeleteFunc(lateNodes, func(ordinal int) bool {
-		return rollout.UpgradeThatOutdatesNextPod(session.Network, states.ByOrdinal[ordinal]) != nil || checkMayStart(ctx, session, ordinal) != nil
+		return rollout.UpgradeThatOutdatesNextPod(session.Network, states.ByOrdinal[ordinal]) != nil || checkStartAllowed(ctx, session, ordinal) != nil
 	})
 	var pods []gate.PodDeletion
 	batch := map[int]*v1alpha1.Transition{}
@@ -164,7 +164,7 @@ func replaceWithoutVerifying(
 	if err := runner.BeginTransitions(ctx, batch); err != nil {
 		return err
 	}
-	if err := runner.Stop(ctx, gate.StopRequest{Purpose: admission.Upgrade, Deletions: pods, NodeStates: states}); err != nil {
+	if err := runner.Stop(ctx, gate.StopRequest{Purpose: precondition.Upgrade, Deletions: pods, NodeStates: states}); err != nil {
 		return err
 	}
 	return awaitRevisions(ctx, session, runner, lateNodes, func(ordinal int) string { return states.ByOrdinal[ordinal].NextPodRevision })

@@ -26,24 +26,24 @@ import (
 // verifyUpgradedNodes checks once whether the upgraded nodes sign or have synced. laggingNodes are the nodes that do
 // not have the new binary yet. Once the chain runs again, the upgrade waits only briefly for nodes that lag or crash.
 func (w *actionWaiter) verifyUpgradedNodes(ctx context.Context, observed *Observation, laggingNodes roster.Ordinals) (_ step.PollResult, err error) {
-	upgraded := slices.DeleteFunc(w.targetNodes.Without(laggingNodes), func(o int) bool { return !observed.Units.ByOrdinal[o].ExpectsPod })
+	upgraded := slices.DeleteFunc(w.targetNodes.Without(laggingNodes), func(o int) bool { return !observed.NodeStates.ByOrdinal[o].ExpectsPod })
 	nodesToVerify := slices.DeleteFunc(slices.Clone(upgraded), func(o int) bool {
 		return w.onlyLateNodesRemain && !w.hasUpgradeTransition(o) && w.replacementCounts[o] == 0
 	})
-	startErr := w.proof.CheckPods(ctx, observed.Units, nodesToVerify)
+	startErr := w.verifier.CheckPods(ctx, observed.NodeStates, nodesToVerify)
 	snapshot, err := w.runner.TakeCensus(ctx)
 	if err != nil && !fault.HasCode(err, fault.Transient) && startErr == nil {
 		return step.PollResult{}, err
 	}
 	halted := err != nil || snapshot.Height <= w.record.Height+1
-	note := w.runner.Reconnect(ctx, observed.Units, nodesBeingUpgraded(w.session.Network), w.getsNoBlocks && !observed.FromExternalNode, w.effects)
+	note := w.runner.Reconnect(ctx, observed.NodeStates, nodesBeingUpgraded(w.session.Network), w.getsNoBlocks && !observed.FromExternalNode, w.podActions)
 	if halted {
 		haltOutcome := w.pollWhileHalted(ctx, observed, nodesToVerify, w.runner.IsReconnecting())
 		return step.PollResult{WaitingFor: joinNotes(haltOutcome.WaitingFor, note), Failure: cmp.Or(startErr, haltOutcome.Failure)}, nil
 	}
 	w.haltedSince, w.haltCause = time.Time{}, census.Diagnosis{}
 	w.next.nodesAwaitingHandover = slices.DeleteFunc(laggingNodes.Without(w.resumedHandovers), func(o int) bool {
-		return !w.handovers.AwaitsRelease(o, observed.Units.ByOrdinal[o])
+		return !w.handovers.AwaitsRelease(o, observed.NodeStates.ByOrdinal[o])
 	})
 	if len(w.next.nodesAwaitingHandover) > 0 {
 		return step.Done(), nil
@@ -52,7 +52,7 @@ func (w *actionWaiter) verifyUpgradedNodes(ctx context.Context, observed *Observ
 	if err := w.confirmChainHistory(ctx, snapshot, nodesToVerify.Without(w.next.unverifiedNodes)); err != nil {
 		return w.failIfPermanent(err)
 	}
-	w.lastSignatureCount = w.next
+	w.lastCountedAction = w.next
 	return step.DoneIf(done, joinNotes(waiting, note)), nil
 }
 
@@ -99,10 +99,10 @@ func (w *actionWaiter) countSignatures(
 			return w.onlyLateNodesRemain || !w.isRequired(ordinal)
 		}))
 	waitingFor, mayBeStarting := w.describeLaggingNodes(observed, laggingNodes), false
-	w.proof.ObserveSignatures(ctx, snapshot, nodesToVerify, w.runner.PendingTransition)
+	w.verifier.ObserveSignatures(ctx, snapshot, nodesToVerify, w.runner.PendingTransition)
 	for _, ordinal := range nodesToVerify {
 		validator := snapshot.Get(ordinal)
-		remainingStep := w.proof.UnmetRequirement(snapshot, ordinal, "", w.record.Height)
+		remainingStep := w.verifier.UnmetRequirement(snapshot, ordinal, "", w.record.Height)
 		if validator == nil || validator.SetEntry == nil {
 			w.unbondedNodes = w.unbondedNodes.Union(roster.Ordinals{ordinal})
 		}
@@ -148,7 +148,7 @@ func (w *actionWaiter) isAnyWorthAwaiting(observed *Observation, laggingNodes ro
 
 // areUpgradedValidatorsSigning reports whether upgraded validators have just been seen to sign on a running chain.
 func (w *actionWaiter) areUpgradedValidatorsSigning() bool {
-	return w.lastSignatureCount.signingCount > 0 && w.runner.HasRecentSnapshot(w.runner.Timeouts.ReadyPoll) && !w.runner.LastCensus.IsHalted()
+	return w.lastCountedAction.signingCount > 0 && w.runner.HasRecentCensus(w.runner.Timeouts.ReadyPoll) && !w.runner.LastCensus.IsHalted()
 }
 
 // hasWaitedEnough reports whether to stop waiting for the nodes that lag or crash.
@@ -184,9 +184,9 @@ func (w *actionWaiter) mayBeMigrating(ctx context.Context, observed *Observation
 		return w.runner.IsReconnecting()
 	}
 	otherTransition := network.TransitionOf(w.session.Network, ordinal) != nil && !w.hasUpgradeTransition(ordinal)
-	if w.proof.PodProblem(ordinal) != "" || otherTransition {
+	if w.verifier.PodProblem(ordinal) != "" || otherTransition {
 		return false
 	}
 	required := w.isRequired(ordinal) || gate.AwaitsIncomingKey(w.session, ordinal)
-	return required && !w.waitsForNonexistentSigner(ctx, ordinal, observed.Units.ByOrdinal[ordinal].Pod)
+	return required && !w.waitsForNonexistentSigner(ctx, ordinal, observed.NodeStates.ByOrdinal[ordinal].Pod)
 }

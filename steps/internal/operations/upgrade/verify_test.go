@@ -30,7 +30,7 @@ func TestATimedOutUpgradeConcludesOnlyOnCurrentSignatures(t *testing.T) {
 			_, err := g.TakeCensus(t.Context())
 			require.NoError(t, err)
 			time.Sleep(c.age) // virtual time
-			w := actionWaiter{upgradeRun: &upgradeRun{runner: g}, lastSignatureCount: nextAction{signingCount: c.signing}}
+			w := actionWaiter{upgradeRun: &upgradeRun{runner: g}, lastCountedAction: nextAction{signingCount: c.signing}}
 			require.Equal(t, c.want, w.areUpgradedValidatorsSigning())
 		})
 	}
@@ -48,10 +48,10 @@ func TestAnUpgradeReconnectsABystanderOnlyOnAHaltedChain(t *testing.T) {
 			s := f.Session(t)
 			units, err := s.Workload.List(t.Context())
 			require.NoError(t, err)
-			d := &upgradeRun{session: s, runner: restart.New(s, steptest.DefaultTimeouts), proof: gate.NewVerifier(s, steptest.DefaultTimeouts)}
+			d := &upgradeRun{session: s, runner: restart.New(s, steptest.DefaultTimeouts), verifier: gate.NewVerifier(s, steptest.DefaultTimeouts)}
 			d.record.Height = steptest.StartHeight
-			w := actionWaiter{upgradeRun: d, getsNoBlocks: c.stopped, effects: &gate.PodActions{}}
-			outcome, err := w.verifyUpgradedNodes(t.Context(), &Observation{Units: units, FromExternalNode: c.outside}, nil)
+			w := actionWaiter{upgradeRun: d, getsNoBlocks: c.stopped, podActions: &gate.PodActions{}}
+			outcome, err := w.verifyUpgradedNodes(t.Context(), &Observation{NodeStates: units, FromExternalNode: c.outside}, nil)
 			require.NoError(t, err)
 			require.False(t, outcome.Done)
 			require.Equal(t, c.want, d.runner.IsReconnecting(), outcome.WaitingFor)

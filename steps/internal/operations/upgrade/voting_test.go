@@ -84,7 +84,7 @@ func TestWhichUpgradeNeedsAVote(t *testing.T) {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
 			f.Network.Status.Upgrades, f.UpgradeHeight = c.started, c.appliedAt
 			s := f.Session(t)
-			facts := &Observation{Units: &workload.NodeStates{}, Head: steptest.StartHeight, upgrader: fakeUpgradeHistory{UpgradeHistory: s.Adapter.(chain.UpgradeHistory)}}
+			facts := &Observation{NodeStates: &workload.NodeStates{}, Head: steptest.StartHeight, planSource: fakeUpgradeHistory{UpgradeHistory: s.Adapter.(chain.UpgradeHistory)}}
 			if c.planned != "" {
 				facts.Planned = chain.Upgrade{Name: c.planned, Height: 2000}
 			}

@@ -46,9 +46,9 @@ func TestWhenAWitnessReportsThePlan(t *testing.T) {
 				Network: &v1alpha1.ValidatorNetwork{Status: v1alpha1.ValidatorNetworkStatus{Height: 300}},
 				Adapter: fakeWitness{height: c.witness}, Witnesses: []census.Witness{{Number: 1, Endpoint: "http://witness"}},
 			}}
-			f := &Observation{Head: c.own, session: s, upgrader: fakeUpgrader{plan: v2}}
+			f := &Observation{Head: c.own, session: s, planSource: fakeUpgrader{plan: v2}}
 			if c.haltHeight > 0 {
-				f.upgrader = haltHeightPlanSource{f.upgrader, s.Adapter, []v1alpha1.UpgradeSpec{{Name: "halt", HaltHeight: c.haltHeight}}, nil}
+				f.planSource = haltHeightPlanSource{f.planSource, s.Adapter, []v1alpha1.UpgradeSpec{{Name: "halt", HaltHeight: c.haltHeight}}, nil}
 			}
 			require.NoError(t, f.consultExternalNodes(t.Context()))
 			require.Equal(t, c.outside, f.FromExternalNode)

@@ -1,4 +1,4 @@
-package admission
+package precondition
 
 import (
 	"encoding/json"
@@ -78,10 +78,10 @@ func TestARevisionWithoutTheKeyIsNotStarted(t *testing.T) {
 		subject Subject
 		want    answer
 	}{
-		"the running revision":       {Subject{Action: Replace, Units: u, Revision: "v-running"}, admitted},
-		"the pending template":       {Subject{Action: Replace, Units: u, Revision: "v-pending"}, keyless},
-		"a plan with an exception":   {Subject{Action: Replace, Units: u, Revision: "v-pending", Plan: waived}, admitted},
-		"the first pod":              {Subject{Action: Start, Units: firstPod, Plan: waived}, keyless},
+		"the running revision":       {Subject{Action: Replace, NodeStates: u, Revision: "v-running"}, admitted},
+		"the pending template":       {Subject{Action: Replace, NodeStates: u, Revision: "v-pending"}, keyless},
+		"a plan with an exception":   {Subject{Action: Replace, NodeStates: u, Revision: "v-pending", Plan: waived}, admitted},
+		"the first pod":              {Subject{Action: Start, NodeStates: firstPod, Plan: waived}, keyless},
 		"the return of a moved node": {Subject{Action: Start}, admitted},
 	} {
 		c.subject.Session = s
@@ -104,7 +104,7 @@ func TestAPodWhoseDataWouldBeLostIsReplacedOnlyIfTheDataIsNotNeeded(t *testing.T
 		"a redial during a resync": {Reconnect, v1alpha1.TransitionResync, admitted},
 	} {
 		s := sessionWith(revision(t, "v-running", 1, podSpec(true, false)), inTransition(v1alpha1.Transition{Kind: c.kind}))
-		subject := Subject{Session: s, Purpose: c.purpose, Units: pendingTemplate(s, "v1"), Revision: "v-running"}
+		subject := Subject{Session: s, Purpose: c.purpose, NodeStates: pendingTemplate(s, "v1"), Revision: "v-running"}
 		c.want.require(t, requireDataSurvives(t.Context(), subject), name)
 	}
 }
@@ -139,7 +139,7 @@ func TestATemplateFromBeforeAnUpgradeIsNotDeployed(t *testing.T) {
 		"the API server does not report them": {changes: []change{upgraded, failing("controllerrevisions", errTimeout)}, hour: 4, image: "v0", want: unknown},
 	} {
 		s := sessionWith(append(c.changes, revision(t, "v-replaced", 5, corev1.PodSpec{}), revision(t, "v-pending", c.hour, corev1.PodSpec{}))...)
-		subject := Subject{Session: s, Units: pendingTemplate(s, c.image), Revision: "v-pending", Plan: &Plan{RevisionChecked: c.own}}
+		subject := Subject{Session: s, NodeStates: pendingTemplate(s, c.image), Revision: "v-pending", Plan: &Plan{RevisionChecked: c.own}}
 		if c.keep {
 			subject.Revision = "v-running"
 		}

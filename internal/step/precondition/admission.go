@@ -1,4 +1,4 @@
-// Package admission decides whether a run may stop or start a chain node's pod.
+// Package precondition decides whether a run may stop or start a chain node's pod.
 //
 // A chain node is a validator or another full node. Package gate performs every stop and start, and first runs the
 // checks of this package. Plans and dry runs run the same checks for the stops and starts that they foresee.
@@ -8,7 +8,7 @@
 // purpose gets all checks.
 //
 // The package is unrelated to Kubernetes admission control.
-package admission
+package precondition
 
 import (
 	"cmp"
@@ -62,10 +62,10 @@ type Subject struct {
 	Ordinal int // the node's index in the network
 	Purpose Purpose
 	Action  Action
-	// Units are the workloads and pods of the chain nodes, and Revision is the pod template revision of the next pod.
+	// NodeStates are the workloads and pods of the chain nodes, and Revision is the pod template revision of the next pod.
 	// The action Replace needs both. A scale-up sets only Units.
-	Units    *workload.NodeStates
-	Revision string
+	NodeStates *workload.NodeStates
+	Revision   string
 	// PlannedTransition is the transition (the status record of a restart in progress) that the run would write. If it is nil,
 	// the checks use the recorded transition.
 	PlannedTransition *v1alpha1.Transition

@@ -1,4 +1,4 @@
-package admission
+package precondition
 
 import (
 	"cmp"
@@ -21,11 +21,11 @@ func checkRevision(ctx context.Context, subject Subject) error {
 	if subject.Plan.RevisionChecked {
 		return nil
 	}
-	err := plan.CheckRevision(subject.Session.Network, subject.Units, subject.Ordinal, subject.Revision, subject.Plan.NextUpgrade)
+	err := plan.CheckRevision(subject.Session.Network, subject.NodeStates, subject.Ordinal, subject.Revision, subject.Plan.NextUpgrade)
 	if err != nil {
 		return err
 	}
-	return checkRevisionNotBeforeUpgrade(ctx, subject.Session, subject.Units, subject.Ordinal, subject.Revision)
+	return checkRevisionNotBeforeUpgrade(ctx, subject.Session, subject.NodeStates, subject.Ordinal, subject.Revision)
 }
 
 // checkRevisionNotBeforeUpgrade returns an error if a pod template would bring back an image from before the last chain

@@ -1,4 +1,4 @@
-package admission
+package precondition
 
 import (
 	"cmp"
@@ -7,8 +7,8 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/transition"
@@ -136,7 +136,7 @@ func checkKeyNotInUseElsewhere(ctx context.Context, subject Subject) error {
 	}
 	s, entry := subject.Session, network.RosterEntryOf(subject.Session.Network, subject.Ordinal)
 	// Without a recorded key there is nothing to compare. Tests can disable this safety check by the name "restart-key".
-	if entry == nil || entry.Address == "" || control.Disabled("restart-key") {
+	if entry == nil || entry.Address == "" || guardswitch.DisabledByTest("restart-key") {
 		return nil
 	}
 	// A missing or unreadable Secret does not fail this check. docs/development/spec/unanswered-checks.md explains why.
@@ -160,17 +160,17 @@ func transitionAcceptsKey(record *v1alpha1.Transition, address string) bool {
 
 // checkKeyUsable returns an error if a validator's next pod would not sign with the key in its Secret.
 func checkKeyUsable(ctx context.Context, subject Subject) error {
-	return CheckAndRecordKeyFromStatus(ctx, subject.Session, subject.Units, subject.Ordinal, &v1alpha1.Transition{})
+	return CheckAndRecordKeyFromStatus(ctx, subject.Session, subject.NodeStates, subject.Ordinal, &v1alpha1.Transition{})
 }
 
 // checkKeyMounted returns an error if the next pod would not mount the validator's key. Planning has already made this
 // check, but the pod template might have changed since. The check is skipped if the subject has no workloads (Units),
 // because such a start resumes a node that the same operation has stopped or moved.
 func checkKeyMounted(ctx context.Context, subject Subject) error {
-	if subject.Units == nil {
+	if subject.NodeStates == nil {
 		return nil
 	}
-	checker := subject.Session.RestartChecker(subject.Units)
+	checker := subject.Session.RestartChecker(subject.NodeStates)
 	if subject.Action == Start {
 		return checker.RequireFirstPodHasKey(ctx, subject.Ordinal)
 	}
@@ -187,7 +187,7 @@ func checkPodCanStart(ctx context.Context, subject Subject) error {
 	if subject.Plan != nil {
 		restart = subject.Plan.Restart
 	}
-	return subject.Session.RestartChecker(subject.Units).RequireRestartable(ctx, restart)
+	return subject.Session.RestartChecker(subject.NodeStates).RequireRestartable(ctx, restart)
 }
 
 // requireDataSurvives returns an error if the restart would lose the chain data. Unlike checkPodCanStart, it is always
@@ -203,7 +203,7 @@ func CheckDataSurvives(ctx context.Context, subject Subject) (restartcheck.Resul
 	if !dataWaivers.IsRequiredFor(subject.Purpose) || !transition.TraitsOf(subject.transition()).KeepsData() {
 		return restartcheck.Result{}, nil
 	}
-	return subject.Session.RestartChecker(subject.Units).Check(ctx, restartcheck.DataCheck, restartcheck.Restart{
+	return subject.Session.RestartChecker(subject.NodeStates).Check(ctx, restartcheck.DataCheck, restartcheck.Restart{
 		Ordinal: subject.Ordinal, Revision: subject.Revision,
 	})
 }

@@ -1,12 +1,12 @@
-package admission
+package precondition
 
 import (
 	"context"
 	"errors"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
@@ -29,7 +29,7 @@ func CheckNoSecondSigner(ctx context.Context, s *step.Session, ordinal int) erro
 	// A validator whose key is being moved in from another network (a handover) runs with a temporary key until the
 	// move is complete. Its status entry has the address of that temporary key, so any other key in the Secret might
 	// still be signing in the other network. Tests can disable this safety check by the name "arriving-key".
-	isMovingIn := plan.IsAwaitingKey(s.Network, int(entry.Ordinal)) && !control.Disabled("arriving-key")
+	isMovingIn := plan.IsAwaitingKey(s.Network, int(entry.Ordinal)) && !guardswitch.DisabledByTest("arriving-key")
 	if !isMovingIn && !entry.RemoteSigner {
 		return nil
 	}
@@ -44,7 +44,7 @@ func CheckNoSecondSigner(ctx context.Context, s *step.Session, ordinal int) erro
 	case isMovingIn && !isRecordedKey:
 		return fault.New(fault.Refused, "the Secret of %s holds a key that no handover has accepted, so its next pod could double-sign", displayName).
 			WithAdvice("finish the move with %s, or %s and %s",
-				remedy.Handover(s.Layout.Name(ordinal)).WithParameter(operation.ParamSide, "in").WithParameter(operation.ParamFloor,
+				remedy.Handover(s.Layout.Name(ordinal)).WithParameter(operation.ParamSide, "in").WithParameter(operation.ParamMinSigningHeight,
 					"HEIGHT"), remedy.UseTemporaryKey.WithText("restore the temporary key in the Secret"), remedy.RunAgain)
 	case !isMovingIn && isRecordedKey:
 		return returnedKeyError(displayName)

@@ -1,6 +1,6 @@
 //go:build controls
 
-package control
+package guardswitch
 
 import "os"
 
@@ -11,5 +11,5 @@ const Variable = "ROLLCALL_DISABLED_GUARD"
 
 var disabled = os.Getenv(Variable)
 
-// Disabled reports whether a test has disabled the named safety check.
-func Disabled(guard string) bool { return guard == disabled }
+// DisabledByTest reports whether a test has disabled the named safety check.
+func DisabledByTest(guard string) bool { return guard == disabled }

@@ -1,4 +1,4 @@
-package admission
+package precondition
 
 import (
 	"context"
@@ -7,8 +7,8 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
@@ -26,7 +26,7 @@ import (
 func CheckAndRecordKey(ctx context.Context, s *step.Session, observed *census.Census, validator census.Validator, restart *v1alpha1.Transition) error {
 	entry := network.RosterEntryOf(s.Network, validator.Ordinal)
 	// Without a recorded key there is nothing to compare. Tests can disable this safety check by the name "restart-key".
-	if entry == nil || entry.Address == "" || control.Disabled("restart-key") {
+	if entry == nil || entry.Address == "" || guardswitch.DisabledByTest("restart-key") {
 		return nil
 	}
 	if validator.HasMovedKey() {

@@ -1,7 +1,0 @@
-//go:build !controls
-
-package control
-
-// Disabled reports whether a test has disabled the named safety check. It is always false in this file, which is
-// compiled into every build without the tag "controls".
-func Disabled(string) bool { return false }
