@@ -88,9 +88,9 @@ func (col *Collector) referenceNodes(nodes map[int]chain.Node, witnesses []Witne
 	return all
 }
 
-// findDivergences describes, by ordinal, the inspected nodes with a wrong app hash. The right hash is the one in the
-// next block's header. If no reference node has that block, the right hash is the one that the inspected nodes with the
-// most voting power have computed.
+// findDivergences describes, by ordinal, the inspected nodes with a wrong app hash. The right hash is in the header of
+// the next block, which is read from one of the references. On a halted chain, that block may not exist. The right hash
+// is then the one that has the most voting power among the inspected nodes.
 func (col *Collector) findDivergences(
 	ctx context.Context, references []referenceNode, inspected map[int]chain.NodeInspection, power map[int]int64,
 ) map[int]string {

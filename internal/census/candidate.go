@@ -13,8 +13,10 @@ import (
 // a validator somewhere else. Rollcall must not mistake that other validator's stake for its own.
 
 // isCandidate reports whether a validator has never had a stake in this network, according to status.roster, the
-// recorded list of validators. If no entry has ever had a stake, the list is new or was lost. It then proves nothing,
-// and the result is false.
+// recorded list of validators.
+//
+// The result is false if the list shows no stake for any validator. Such a list is new or was lost, so it does not show
+// which validators were staked before.
 func isCandidate(vnet *v1alpha1.ValidatorNetwork, ordinal int) bool {
 	wasStaked := func(e v1alpha1.RosterEntry) bool {
 		// Transition is the entry's unfinished operation. A change of the consensus key implies a stake, whereas
@@ -26,9 +28,9 @@ func isCandidate(vnet *v1alpha1.ValidatorNetwork, ordinal int) bool {
 	return slices.ContainsFunc(vnet.Status.Roster, wasStaked) && !slices.ContainsFunc(vnet.Status.Roster, isThisAndWasStaked)
 }
 
-// dropUnrelatedStakingRecord resets the staking record of a candidate to "unstaked" if its operator account has a
-// stake under another consensus key (the record is marked Foreign). That stake belongs to a validator that runs
-// elsewhere, and Rollcall might otherwise unstake it.
+// dropUnrelatedStakingRecord resets the staking record of a candidate to "unstaked" if its operator account has a stake
+// under another consensus key (the record is marked Foreign). That stake belongs to a validator that runs elsewhere. If
+// the record were kept, Rollcall would take the stake for the candidate's, and might later unstake it.
 func (v *Validator) dropUnrelatedStakingRecord(vnet *v1alpha1.ValidatorNetwork) {
 	stakedWithOtherKey := v.StakingRecord.Foreign && v.SetEntry == nil && v.IsStaked()
 	if stakedWithOtherKey && isCandidate(vnet, v.Ordinal) && !guardswitch.DisabledByTest("foreign-operator") {

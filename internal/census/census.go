@@ -5,8 +5,9 @@
 // node and with every witness (an independent RPC node, listed in spec.chain.witnesses). A census can become outdated
 // at any time. A caller that acts on it must hold the network's lock, and take a new census after each change.
 //
-// An ordinal is the number that identifies a chain node within its network. The roster is the list of validators in
-// the ValidatorNetwork's status.
+// An ordinal is the number that identifies a chain node within its network. The roster is the list of validators in the
+// ValidatorNetwork's status. A network is a ValidatorNetwork, and not a chain: "another network" is another
+// ValidatorNetwork on the same chain.
 package census
 
 import (
@@ -150,8 +151,8 @@ type Census struct {
 func (c *Census) IsFresh() bool { return c != nil && time.Since(c.TakenAt) < maxFreshAge }
 
 // CurrentValidatorCount returns the number of validators that the network has now, without those that a user has
-// retired. With a shared StatefulSet, the number is derived from the replicas. With a workload for each validator, an
-// unstaked node may run as a spare, so only validators with a stake count.
+// retired. If the validators share one StatefulSet, the number follows from its replicas. If each validator has its own
+// workload, a running node may be an unstaked spare, so the function counts only the validators that have a stake.
 func (c *Census) CurrentValidatorCount() (count int) {
 	if c.NodeStates.SharedStatefulSet != nil {
 		return c.NodeStates.Layout.ValidatorCountForReplicas(workload.Replicas(c.NodeStates.SharedStatefulSet))
@@ -162,8 +163,8 @@ func (c *Census) CurrentValidatorCount() (count int) {
 		// removes its pod.
 		movedButStillHosted := validator.HasMovedKey() &&
 			(c.NodeStates.ByOrdinal[validator.Ordinal].ExpectsPod || !layout.HasMembers() || layout.Members().Has(validator.Ordinal))
-		counts := validator.SetEntry != nil || validator.IsStaked() || movedButStillHosted
-		if counts && !layout.IsRetired(validator.Ordinal) {
+		isCounted := validator.SetEntry != nil || validator.IsStaked() || movedButStillHosted
+		if isCounted && !layout.IsRetired(validator.Ordinal) {
 			count++
 		}
 	}
@@ -281,8 +282,8 @@ func (col *Collector) TakeCensus(ctx context.Context, options Options) (*Census,
 	}
 	included := map[int]bool{}
 	for ordinal, state := range nodeStates.ByOrdinal {
-		// Include each validator that shares a StatefulSet with other validators, if it has a pod or should have one. A
-		// validator without a pod has not been added yet, and might have no keys.
+		// If the validators share a StatefulSet, include those that have a pod or should have one. The other ordinals
+		// have not been added to the network yet, and might have no keys.
 		if !roster.IsAuxiliary(ordinal) &&
 			nodeStates.SharesSetWithValidators(ordinal) && (state.ExpectsPod || state.Pod != nil) {
 			included[ordinal] = true
@@ -336,7 +337,8 @@ func (noConsensusDataError) Is(target error) bool { return target == ErrNoConsen
 // observe adds the nodes' status and the consensus data to a census.
 func (col *Collector) observe(ctx context.Context, census *Census, options Options) (err error) {
 	queriedFirst, remaining := col.splitForQuery(census.nodesToQuery(options.ChangingNodes))
-	// Set before the queries, so that one slow node does not make the other nodes' blocks seem old.
+	// Take the time before the queries. Suppose that one node needs several seconds to respond. Measured after that
+	// wait, the blocks that the other nodes reported at once would seem several seconds too old.
 	census.TakenAt = time.Now()
 	// Query the witnesses first. If they were queried later, they could report a newer block, and the validators'
 	// nodes would seem to be behind.
@@ -370,7 +372,8 @@ func (col *Collector) observe(ctx context.Context, census *Census, options Optio
 	// a validator outside the consensus set, or about one of several nodes that share a signer.
 	remaining = slices.DeleteFunc(remaining, func(ordinal int) bool {
 		validator := census.Get(ordinal)
-		return validator.SetEntry != nil && !validator.SharesSigner || validator.Node != nil
+		commitsShowHealth := validator.SetEntry != nil && !validator.SharesSigner
+		return commitsShowHealth || validator.Node != nil
 	})
 	if _, err := col.queryNodes(ctx, census, remaining); err != nil {
 		return err
@@ -382,9 +385,11 @@ func (col *Collector) observe(ctx context.Context, census *Census, options Optio
 	return err
 }
 
-// nodesToQuery returns the nodes that have a pod. In a network that spans several clusters, it skips a node in
-// changingNodes whose pod is terminating, and records an error for that node. The API server's pod proxy would hang for
-// seconds once the pod's address is gone.
+// nodesToQuery returns the nodes that have a pod.
+//
+// There is one exception, in a network that spans several clusters. Requests to another cluster go through the API
+// server's pod proxy, which hangs for seconds once a pod's IP address is gone. So if a node is in changingNodes and its
+// pod is terminating, the function leaves it out, and sets its NodeErr.
 func (c *Census) nodesToQuery(changingNodes []int) (all []int) {
 	for _, v := range c.AllNodes() {
 		switch {

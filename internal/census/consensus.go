@@ -102,9 +102,9 @@ func (c *Census) ComputeTotals() {
 // sourcesFor returns the nodes from which consensus data is read, the best first. The nodes that the caller is
 // changing are used only if no other node of the network is synced, and come after the witnesses.
 func (col *Collector) sourcesFor(ctx context.Context, census *Census, changingNodes []int) []Source {
-	// A node without peers does not count as synced, unless its validator has more than two thirds of the voting power.
-	// Only the validator set shows that, and the census has no set yet. So if no node counts as synced, read the set
-	// from a node that produces blocks alone.
+	// A node without peers counts as synced only if its validator has more than two thirds of the voting power, and so
+	// can produce blocks alone. SyncedNodes looks that power up in census.ConsensusSet, which is still empty here. So
+	// if no node counts as synced, look for a node that produces blocks alone, and take the set from that node.
 	if len(census.SyncedNodes()) == 0 {
 		for _, v := range census.AllNodes() {
 			if set, ok := col.ProducesBlocksAlone(ctx, v.Ordinal, v.Node); ok {
@@ -122,8 +122,8 @@ func (col *Collector) sourcesFor(ctx context.Context, census *Census, changingNo
 }
 
 // readSetAndCommits reads the validator set and the latest commits from the first source that has them all, and
-// confirms them with other sources. After a state sync or on a young chain, no source might have CommitWindow commits.
-// The source with the most commits is then used.
+// confirms them with other sources. If no source has CommitWindow commits, as after a state sync or on a young chain,
+// it uses the source with the most commits.
 func (col *Collector) readSetAndCommits(ctx context.Context, census *Census, sources []Source, useNextBlockSet bool) (err error) {
 	var best Source
 	for _, source := range sources {

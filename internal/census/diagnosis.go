@@ -44,8 +44,8 @@ const (
 	CauseUnknown         Cause = "Unknown"         // no fault is visible
 )
 
-// causeKeyRemoved means that an unfinished handover has removed a validator's key. It is reported only if no other
-// cause applies, because the handover can continue once the other validators are repaired.
+// causeKeyRemoved means that an unfinished handover has removed a validator's key. Any other cause is reported first:
+// if the user repairs the other validators, the chain produces blocks again, and the handover can finish by itself.
 const causeKeyRemoved Cause = "Keyless"
 
 // Diagnosis explains a halt.
@@ -227,9 +227,11 @@ func diagnose(reports []nodeReport, totalPower int64) *Diagnosis {
 		causes = causes[:len(causes)-2]
 	}
 	worst := slices.MaxFunc(causes, func(a, b Cause) int { return cmp.Compare(affectedByCause[a].power, affectedByCause[b].power) })
-	// If a validator has a wrong app hash, blame it in two more cases. First, the other nodes lack peers: the diverged
-	// node might be their only peer, and a restart cannot repair it. Second, nothing else explains the halt: all voting
-	// power is in this network, no node is starting, and the healthy nodes have a quorum.
+	// A wrong app hash also becomes the cause in two more cases:
+	//   - The worst problem is a lack of peers. The diverged node might be the only peer of the affected nodes, and the
+	//     usual advice, a restart, cannot repair a diverged node.
+	//   - Nothing else explains the halt: all voting power is in this network, no node is starting, and the healthy
+	//     nodes have a quorum.
 	blameDivergedNode := affectedByCause[CauseAppHash].power > 0 &&
 		(worst == CauseNoPeers ||
 			healthyPower.HasQuorum() && starting.power == 0 && managedPower == totalPower)
@@ -238,10 +240,12 @@ func diagnose(reports []nodeReport, totalPower int64) *Diagnosis {
 	}
 	// A problem explains the halt if it prevents a quorum. If external validators hold some of the voting power, their
 	// state is unknown, so any problem of this network might explain the halt.
+	hasExternalValidators := managedPower < totalPower
+	powerWithoutStarting := quorum.Power{Total: totalPower, Live: healthyPower.Live - starting.power}
 	switch affected := affectedByCause[worst]; {
-	case affected.power > 0 && (!healthyPower.HasQuorum() || managedPower < totalPower), blameDivergedNode:
+	case affected.power > 0 && (!healthyPower.HasQuorum() || hasExternalValidators), blameDivergedNode:
 		d.setCauseWithRepairAdvice(worst, affectedByCause, reports)
-	case starting.power > 0 && (!(quorum.Power{Total: totalPower, Live: healthyPower.Live - starting.power}).HasQuorum() || managedPower < totalPower):
+	case starting.power > 0 && (!powerWithoutStarting.HasQuorum() || hasExternalValidators):
 		d.setCause(CauseStarting, starting)
 	case affectedByCause[causeKeyRemoved].power > 0 && !healthyPower.HasQuorum():
 		d.setCause(causeKeyRemoved, affectedByCause[causeKeyRemoved])

@@ -37,8 +37,8 @@ type disconnection struct {
 	validators affectedNodes
 	followers  []failedFollower
 	unmanaged  []chain.PeerState // stuck peers that the network does not manage
-	// followersAssumed is true if followers lists all failed followers as a guess. A follower that is down has no
-	// connections, so nothing shows whether the validators depend on it.
+	// followersAssumed is true if the field followers is a guess, and simply lists every failed follower. A guess is
+	// needed when a follower is down: it has no connections, so nothing shows whether the validators were its peers.
 	followersAssumed bool
 }
 

@@ -25,8 +25,9 @@ func (d *Diagnosis) explainDisconnection(vnet *v1alpha1.ValidatorNetwork, survey
 	workingPower := surveyed.workingPower()
 	needsExternalValidators := !surveyed.isQuorum(workingPower)
 	d.Cause, d.affected = CausePeersFailed, disconnected.validators
-	// On a chain that is shared with other companies, they may end the halt: they can repair the unmanaged peers, or
-	// restore a quorum together with those of this network's validators that are still connected.
+	// If the quorum needs external validators, other companies may end the halt in two ways. They can repair the
+	// unmanaged peers. Or, if some of this network's validators are still connected, they can restore a quorum together
+	// with those validators.
 	d.MightResolveItself = needsExternalValidators && (len(disconnected.unmanaged) > 0 || disconnected.validators.power < workingPower)
 	if len(disconnected.unmanaged) > 0 {
 		causes = append(causes, describeUnmanaged(disconnected.unmanaged))
@@ -103,8 +104,8 @@ func lastUpgrade(vnet *v1alpha1.ValidatorNetwork) (last v1alpha1.UpgradeStatus) 
 }
 
 func unmanagedPeerAdvice(vnet *v1alpha1.ValidatorNetwork, peers []chain.PeerState) (remedy.Advice, remedy.Command) {
-	// A peer that was not configured to halt for the upgrade executes the upgrade block with the old binary, and then
-	// rejects the next block. It may therefore be stuck at either height.
+	// Suppose that the upgrade is at height 100. A peer that halts for the upgrade is stuck at 100. A peer that was not
+	// configured to halt executes block 100 with the old binary, rejects the next block, and is stuck at 101.
 	height := lastUpgrade(vnet).Height
 	if height > 0 && slices.ContainsFunc(peers, func(p chain.PeerState) bool { return p.Deciding == height || p.Deciding == height+1 }) {
 		return remedy.New("give those peers the new binary, or add them as followers with %s; then finish the upgrade",

@@ -45,8 +45,11 @@ func (col *Collector) addContainerFailures(ctx context.Context, diagnosis *Diagn
 }
 
 // applyContainerFailures finds the kind of container failure that affects the most voting power, and adds it to the
-// message. That failure also becomes the cause if it is in environmentCauses, and either prevents a quorum or affects
-// all suspects. failures[i] is the failure of suspects[i].
+// message. failures[i] is the failure of suspects[i].
+//
+// If that kind is in environmentCauses, it also replaces the cause in these cases:
+//   - The validators with that failure have so much power that the others lack a quorum.
+//   - All suspects have that failure, and the cause so far is CauseBinaryFails or CauseUnknown.
 func (d *Diagnosis) applyContainerFailures(suspects []nodeReport, failures []workload.Failure) {
 	var worst workload.FailureKind
 	affectedByKind := map[workload.FailureKind]affectedNodes{}

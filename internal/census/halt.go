@@ -44,8 +44,9 @@ const (
 func (c *Census) IsHalted() bool { return c.Progress == ChainHalted }
 
 // IsNodeStuck reports whether a validator's node has stopped while the witnesses (spec.chain.witnesses) show that the
-// chain continues. Such a node does not report that it is catching up, and its last block is older than the
-// chain's by more than the halt threshold.
+// chain continues. A node counts as stuck if it does not report that it is catching up, although its last block is much
+// older than the chain's last block. The limit is halt.Confirmed, the time without a block after which a chain counts
+// as halted.
 func (c *Census) IsNodeStuck(validator Validator) bool {
 	node := validator.Node
 	behind := node != nil && !node.CatchingUp &&
@@ -85,8 +86,9 @@ func (col *Collector) detectChainProgress(ctx context.Context, census *Census) (
 	if state := col.progressByPhase(ctx, census, sources); state != ChainHalted {
 		return state, nil
 	}
-	// An old block time alone does not prove a halt. Clocks may differ, and the first block after a halt or an idle
-	// period carries the time at which that period began. Wait briefly, and check again.
+	// An old block time alone does not prove a halt. The local clock may be wrong. Or the chain may have just resumed:
+	// the first block after a halt or an idle period carries the time at which that period began, so it seems old
+	// although it is new. Wait briefly, and check again.
 	select {
 	case <-ctx.Done():
 		return ChainProducing, context.Cause(ctx)
@@ -135,13 +137,14 @@ func (col *Collector) progressByPhase(ctx context.Context, census *Census, sourc
 
 // runningNodesHaveQuorum reports whether a quorum remains without the validators whose nodes are all known to be down.
 func (c *Census) runningNodesHaveQuorum() bool {
+	mightBeRunning := func(node Validator) bool {
+		return c.IsPodUnknown(node) ||
+			node.Pod != nil && (node.NodeErr == nil || workload.IsReady(node.Pod))
+	}
 	power := c.Power
 	power.Live = power.Total
 	for _, validator := range c.Validators {
-		if !slices.ContainsFunc(c.NodesOf(validator), func(node Validator) bool {
-			return c.IsPodUnknown(node) ||
-				node.Pod != nil && (node.NodeErr == nil || workload.IsReady(node.Pod))
-		}) {
+		if !slices.ContainsFunc(c.NodesOf(validator), mightBeRunning) {
 			power.Live -= validator.Power()
 		}
 	}

@@ -39,8 +39,8 @@ func (d *Diagnosis) adaptAdvice(vnet *v1alpha1.ValidatorNetwork, layout roster.L
 	}
 	switch upgrades := vnet.Status.Upgrades; {
 	case len(upgrades) > 0 && !upgrades[0].Applied:
-		// During an unfinished upgrade, suggest the upgrade command instead of recover. Only the upgrade records
-		// which binaries must not run again.
+		// During an unfinished upgrade, suggest the upgrade command instead of recover. The upgrade command records
+		// which binaries are outdated and must not run again, and recover does not.
 		d.Command = remedy.Upgrade()
 		if d.Cause == CauseBinaryFails || d.Cause == CauseHaltHeight {
 			d.Command = remedy.UpgradeTo("IMAGE")
@@ -115,8 +115,8 @@ func (d *Diagnosis) adviseDataRepair(reports []nodeReport, failing []string) {
 	d.Remedy = remedy.New("if the log of %s shows damaged data, %s; otherwise %s", failing[0], repair, d.Remedy)
 }
 
-// adviseFixingOnlyPeer adds advice for nodes without peers, in case their only peer is one of the failing nodes.
-// Restarting the nodes without peers would then not reconnect them.
+// adviseFixingOnlyPeer adds advice for nodes without peers, in case their only peer is one of the failing nodes. A
+// restart cannot reconnect them while that peer is down, so the peer must be fixed first.
 func (d *Diagnosis) adviseFixingOnlyPeer(failing []string) {
 	if len(failing) > 0 {
 		d.Remedy = remedy.New("if their only peer is %s, %s first; otherwise %s",

@@ -26,7 +26,8 @@ const (
 	Degraded State = "Degraded"
 	// Down means that a validator in the consensus set does not sign, or that a chain is halted.
 	Down State = "Down"
-	// Inactive means that a validator is not in the consensus set, or that its key has moved to another network.
+	// Inactive means that a validator is not in the consensus set, or that its key has moved to another network
+	// (another ValidatorNetwork on the same chain).
 	Inactive State = "Inactive"
 )
 

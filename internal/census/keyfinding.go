@@ -66,8 +66,9 @@ func recommendKeyRestore(subject FindingSubject) Recommendation {
 	finish := remedy.Rotate(subject.name())
 	switch {
 	case awaitsIncomingKey(subject.entry):
-		// Another network is handing the key over to this network, and the node runs with a temporary key until then.
-		// In the command, the parameter floor is the height above which the new signer is allowed to sign.
+		// Another ValidatorNetwork on the same chain is handing the key over to this network. Until the key arrives,
+		// the node must run with a temporary key. The user replaces HEIGHT in the command with the height above which
+		// this network's node is allowed to sign.
 		undo = remedy.UseTemporaryKey.WithText("restore the temporary key in the Secret")
 		finish = remedy.Handover(subject.name()).WithParameter(operation.ParamSide, "in").WithParameter(operation.ParamMinSigningHeight, "HEIGHT")
 	case subject.entry.KeyMismatch == SecretPublicOnly:

@@ -119,8 +119,10 @@ func (col *Collector) findSuppliedKeys(ctx context.Context, census *Census) {
 		// A Transition is the record of an unfinished change of the validator.
 		ordinal, move := int(entry.Ordinal), entry.Transition
 		stalled := move != nil && move.ToCluster != "" && move.Stalled != ""
-		// MinSigningHeight is set once the old signer is proven to have stopped. Side is set only for a move between
-		// two networks. With a remote signer, the Secret needs no private key.
+		// Read the Secret only if the move is waiting for the private key:
+		//   - The old signer is proven to have stopped, which sets MinSigningHeight.
+		//   - The move is within this network. Side is set only for a move to or from another ValidatorNetwork.
+		//   - The validator will not use a remote signer, with which the Secret needs no private key.
 		if stalled && move.MinSigningHeight > 0 && move.Side == "" &&
 			!move.RemoteSigner && census.NodeStates.ByOrdinal[ordinal].ClusterErr == nil {
 			secretKeys, err := col.readValidatorKeys(ctx, ordinal)

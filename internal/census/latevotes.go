@@ -162,8 +162,8 @@ func (c *Census) UsualMissShare(address string) float64 {
 }
 
 // WithConfirmedPower returns a copy of the census whose live power excludes often-late validators that signed neither
-// of the last two commits. Such a validator may have stopped, although it counts as live until its gap reaches its stop
-// threshold. A change that needs a quorum must therefore not rely on its power.
+// of the last two commits. Suppose that a validator's stop threshold is 8, and that it has missed the last 3 commits.
+// It still counts as live, but it may have stopped. A change that needs a quorum must therefore not rely on its power.
 func (c *Census) WithConfirmedPower() *Census {
 	confirmed := *c
 	for _, setEntry := range c.ConsensusSet.Members {

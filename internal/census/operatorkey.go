@@ -90,8 +90,8 @@ func withOperatorAddress(vnet *v1alpha1.ValidatorNetwork, validatorKeys keys.Val
 }
 
 // recordedOperatorApplies reports whether the operator address in an entry of status.roster is still valid. address is
-// the consensus address of the key that is now in the validator's Secret. A user is free to give a validator without a
-// stake another operator.
+// the consensus address of the key that is now in the validator's Secret. The recorded operator expires with the stake,
+// because a user may then give the validator another operator account.
 func recordedOperatorApplies(entry v1alpha1.RosterEntry, address string) bool {
 	switch chain.Status(entry.State) {
 	case chain.Bonded, chain.Waiting, chain.Jailed, chain.Moved:

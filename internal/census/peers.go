@@ -62,8 +62,9 @@ func (col *Collector) ReadMeshForFollowerRestart(ctx context.Context, census *Ce
 	}
 }
 
-// readMeshIfNeeded reads the peer connections in only two cases: a node has no peers, or the validators are set to stop
-// at a halt height while a follower is not. A healthy network needs no extra requests.
+// readMeshIfNeeded reads the peer connections in only two cases, so that a healthy network needs no extra requests:
+//   - A node has no peers.
+//   - The validators are set to stop at a halt height, but a follower is not.
 func (col *Collector) readMeshIfNeeded(ctx context.Context, census *Census) {
 	willHalt := func(v Validator) bool { return workload.HaltHeight(workload.NodeContainer(v.Pod)) > census.Height }
 	willRunPastHalt := func(v Validator) bool {
@@ -81,8 +82,8 @@ func (col *Collector) readMeshIfNeeded(ctx context.Context, census *Census) {
 // connection to its previous pod, which had the same node ID. It is empty if no node holds such a connection.
 func ExplainDuplicateNodeID(nodeStates *workload.NodeStates, connections mesh.Mesh, ordinal int) string {
 	stale := connections.StaleConnectionsTo(ordinal)
-	// A stale connection to the pod's current IP address does not come from a previous pod. It only means that the
-	// connection was cut a moment ago, and that the peer has not noticed yet.
+	// A stale connection is one that only the peer still reports. If it leads to the pod's current IP address, it does
+	// not come from a previous pod. It was cut a moment ago, and the peer has not noticed yet.
 	if len(stale) == 0 || stale[0].IP == "" || stale[0].IP == nodeStates.ByOrdinal[ordinal].Pod.Status.PodIP {
 		return ""
 	}

@@ -43,9 +43,11 @@ func (col *Collector) queryBlockTimes(ctx context.Context) blockTimeFunc {
 	}
 }
 
-// findLeftoverNodes returns the nodes whose last block is not in the history of the node with the most recent block. If
-// those nodes are the majority, it returns none, because the node with the most recent block could then be the faulty
-// node: it might have lost its volume and started again from genesis.
+// findLeftoverNodes compares each node with the newest node, the node whose last block has the latest time. It returns
+// the nodes whose last block is not in the newest node's history.
+//
+// If that applies to most nodes, it returns none. Suppose that one node has lost its volume, and has started again from
+// genesis. Its blocks are the newest, and all other nodes seem to be leftovers, although that one node is at fault.
 func (col *Collector) findLeftoverNodes(nodes map[int]chain.Node, timeAt blockTimeFunc) roster.Ordinals {
 	ordinals := slices.DeleteFunc(slices.Sorted(maps.Keys(nodes)), func(ordinal int) bool { return nodes[ordinal].Height == 0 })
 	if len(ordinals) == 0 || !adapters.UsesCometBFT(col.Network.Spec.Chain.Adapter) {
@@ -71,8 +73,9 @@ func (col *Collector) predatesRecordedBlock(node chain.Node) bool {
 		node.Height >= block.Height && node.BlockTime.Before(block.Time)
 }
 
-// requireHeadOnCurrentHistory returns an error if a leftover node has the highest block. Its height would otherwise be used
-// as the chain's, and all other nodes would seem to lag.
+// requireHeadOnCurrentHistory returns an error if a leftover node has the highest block. Suppose that a leftover node
+// is at height 5000, and the new chain at height 20. Without this check, the census would take 5000 as the chain's
+// height, and all other nodes would seem to lag.
 func (col *Collector) requireHeadOnCurrentHistory(census *Census) error {
 	nodes := map[int]chain.Node{}
 	for _, v := range census.AllNodes() {
@@ -139,7 +142,8 @@ func (col *Collector) separateLeftoverNodes(
 		}
 	}
 	leftovers = leftovers.Union(col.findLeftoverNodes(nodes, col.queryBlockTimes(ctx)))
-	if 2*len(leftovers) > runningCount { // the user may have restored the previous history on purpose
+	// If most nodes run the previous history, the user may have restored it on purpose, so no node counts as a leftover.
+	if 2*len(leftovers) > runningCount {
 		return nodes, nil, nil
 	}
 	current = maps.Clone(nodes)

@@ -83,9 +83,10 @@ func recordedBlock(vnet *v1alpha1.ValidatorNetwork) (_ chain.Commit, recorded bo
 	return chain.Commit{Height: stored.Height, Time: blockTime}, err == nil
 }
 
-// checkChainHistory detects a reset after which the new chain has already passed the recorded height. It usually makes
-// no request, because a reset needs a restart of the nodes. If a node has been running since before the recorded block,
-// the chain has not been reset since.
+// checkChainHistory detects a reset after which the new chain has already passed the recorded height.
+//
+// It usually makes no request. A reset requires a restart of all nodes. So if any node was started before the time of
+// the recorded block (status.block), and still runs, no reset has happened after that block.
 func (col *Collector) checkChainHistory(ctx context.Context, census *Census) error {
 	syncedNodes := roster.WithoutFollowers(census.SyncedNodes())
 	if len(syncedNodes) == 0 {
@@ -124,8 +125,9 @@ func (col *Collector) describeBlockMismatch(ctx context.Context, endpoint chain.
 	if !recorded || node.Earliest > block.Height || node.Height == 0 {
 		return ""
 	}
-	// If the node's last block is at or below the recorded height, it cannot be newer than the recorded block, unless
-	// the history differs. If the node is further ahead, compare the block at the recorded height instead.
+	// Within one history, block times increase with the height. So if the node's last block is not higher than the
+	// recorded block, but has a later time, the histories differ. If the node is past the recorded height, compare the
+	// time of its block at that height instead.
 	differs := node.BlockTime.After(block.Time)
 	if node.Height > block.Height {
 		if len(knownCommits) == 0 || knownCommits[0].Height > block.Height {
@@ -169,7 +171,8 @@ func CheckUpgradeNotReplanned(vnet *v1alpha1.ValidatorNetwork, planned chain.Upg
 }
 
 func describeReplannedUpgrade(vnet *v1alpha1.ValidatorNetwork, planned chain.Upgrade, head int64) string {
-	// A lagging node may still report an old plan, which was later moved to the recorded height. That shows no reset.
+	// Suppose that an upgrade was planned for height 100, and then postponed to 200, where it was applied. A node that
+	// lags far behind still reports the plan for 100. That is no evidence of a reset.
 	nodeIsBehind := head > 0 && head+MaxRecordedHeightLead < vnet.Status.Height
 	for _, upgrade := range vnet.Status.Upgrades {
 		if upgrade.Name == planned.Name &&

@@ -53,8 +53,8 @@ func (col *Collector) validatorAddresses(ctx context.Context, nodeStates *worklo
 		recorded[int(entry.Ordinal)] = entry.Address
 	}
 	known := nodeStates.Layout.ListedValidators().Union(nodeStates.ExpectedNodes()).Union(slices.Collect(maps.Keys(recorded)))
-	// Leave out the validators whose key now belongs to another network, and the auxiliary nodes (sentries, and
-	// additional nodes of a validator), which have no key of their own.
+	// Leave out the validators whose key now belongs to another ValidatorNetwork, and the auxiliary nodes (sentries,
+	// and additional nodes of a validator), which have no key of their own.
 	validators := slices.DeleteFunc(known.Without(ValidatorsWithMovedKey(col.Network)), roster.IsAuxiliary)
 	return concurrent.Map(validators, maxConcurrentRequests, func(ordinal int) string {
 		if address := nodes[ordinal].Address; address != "" {

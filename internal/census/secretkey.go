@@ -22,8 +22,8 @@ import (
 // KeyMismatch in the validator's entry of status.roster, the list of validators in the ValidatorNetwork's status. The
 // value is empty for the right key. Otherwise it is the address of the wrong key, or one of the constants below.
 //
-// A handover is an operation that moves a consensus key to a remote signer or to another network. A census is the
-// observed state of the pods and the chain.
+// A handover is an operation that moves a consensus key to a remote signer or to another ValidatorNetwork on the same
+// chain. A census is the observed state of the pods and the chain.
 
 // The values of RosterEntry.KeyMismatch that are not addresses.
 const (
@@ -77,8 +77,9 @@ func awaitsIncomingKey(entry v1alpha1.RosterEntry) bool {
 }
 
 // remoteSignersAreRecorded reports whether status.roster can be trusted to mark the validators that use a remote
-// signer. The workflow step load-keys writes those marks, so some operation must have completed that step. Rolling
-// restarts and upgrades do not count, because the automatic repair runs them without that step.
+// signer. Those marks are written by load-keys, an early step in the workflow of an operation. The function therefore
+// looks for an operation that has got past that step. It ignores rolling restarts and upgrades, because Rollcall's
+// automatic repair can run those without load-keys.
 func remoteSignersAreRecorded(vnet *v1alpha1.ValidatorNetwork) bool {
 	completedLoadKeys := func(op v1alpha1.Operation) bool {
 		// IsResumable marks the operations that the automatic repair can run. op.Step is the step that the operation

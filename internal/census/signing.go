@@ -140,8 +140,10 @@ func (c *Census) streakAbove(address string, height int64) (count int, startHeig
 }
 
 // HasSignedSinceStart reports whether a validator counts as live, and has signed the required number of commits since
-// its process started at startedAt. Counting as live is enough if the process started before all known commits, or if
-// the chain reports no block times.
+// its process started at startedAt.
+//
+// The signatures are not counted if the process started before all commits of the census, or if the chain reports no
+// block times. The validator then only has to count as live.
 func (c *Census) HasSignedSinceStart(address string, startedAt time.Time, required int) bool {
 	if !c.CountsAsLive(address) {
 		return false

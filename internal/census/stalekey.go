@@ -22,9 +22,12 @@ import (
 //
 // A kubelet stops watching a Secret once the Secret is immutable. It then serves its cached copy until no pod on the
 // Kubernetes node references that name (see pkg/kubelet/util/manager/watch_based_manager.go). Deleting and recreating
-// the Secret does not refresh the copy. A recreated Secret might no longer show that it was immutable. The function
-// therefore also checks the other validators' Secrets in the same pod template, which were probably created in the same
-// way.
+// the Secret does not refresh the copy.
+//
+// Suppose that a user has deleted the immutable Secret of validator-2, and has created a mutable Secret of the same
+// name with a new key. The kubelet may still serve the old key, but nothing in the new Secret shows that. The function
+// therefore also checks the other validators' Secrets in the same pod template. If one of them is immutable, the
+// deleted Secret probably was too.
 func (col *Collector) CheckSecretNotCached(ctx context.Context, ordinal int) error {
 	if guardswitch.DisabledByTest("stale-key") { // only a test can turn this safety check off
 		return nil

@@ -11,9 +11,9 @@ import (
 // This file collects the signatures for a trial: the period in which a restarted or new validator must show that it
 // signs. The commits come from a Census, the observed state of the pods and the chain at one moment.
 //
-// On a fast chain, even a healthy validator's votes are sometimes too late for the commit, so the file also
-// determines how many missed commits to tolerate. The validator's votes during the trial never affect that tolerance.
-// A faulty node could otherwise raise its own tolerance by missing blocks.
+// On a fast chain, even a healthy validator's votes are sometimes too late for the commit, so the file also determines
+// how many missed commits to tolerate. The validator's votes during the trial never affect that tolerance. If they did,
+// a faulty node that misses many blocks would seem to be merely late, and its misses would be tolerated.
 
 // Trial tracks the signatures of a validator that has just been restarted, staked or unjailed.
 // Collector.ObserveTrials updates it.
@@ -77,8 +77,8 @@ func (col *Collector) ObserveTrials(ctx context.Context, census *Census, trials 
 		col.readEarlierCommits(ctx, census, trial)
 		trial.setTolerance(census, census.referenceValidators(trial, trials))
 		delete(census.stopThresholds, trial.Address)
-		// Withhold the tolerance from a validator that is failing its trial. Its next missed block then counts as an
-		// outage, so that a rollback can start before the chain jails it.
+		// A validator that is likely to fail its trial gets no tolerance. Its missed blocks then count as an outage at
+		// once, and not as late votes. The operation can therefore roll the validator back before the chain jails it.
 		if trial.tolerance.stopThreshold > 0 && !trial.evaluate().likelyToFail() {
 			census.stopThresholds[trial.Address] = trial.tolerance.stopThreshold
 		}
@@ -122,8 +122,9 @@ func (t *Trial) addCommits(commits []chain.Commit) {
 	}
 }
 
-// readEarlierCommits reads the commits from before the restart, once the new pod has missed a block. It reads them
-// from the chain and not from memory, so that an interrupted and resumed operation gets the same result.
+// readEarlierCommits reads the commits from before the restart, once the new pod has missed a block. It reads them from
+// the chain, and does not keep them from before the restart. An operation that is interrupted and resumed in a new
+// process therefore gets the same commits.
 func (col *Collector) readEarlierCommits(ctx context.Context, census *Census, trial *Trial) {
 	hasMissed := trial.gap > 0 || slices.ContainsFunc(trial.signatures, func(s signature) bool { return s.gap > 0 })
 	if trial.hasEarlierCommits || !hasMissed {
@@ -136,8 +137,9 @@ func (col *Collector) readEarlierCommits(ctx context.Context, census *Census, tr
 	}
 }
 
-// referenceValidators returns the validators with whose late votes a trial is compared. Validators that are on trial
-// themselves are included only if the remaining validators have no quorum, as after an upgrade.
+// referenceValidators returns the validators with whose late votes a trial is compared. Normally these are the
+// validators that are not on trial. If those have no quorum, as after an upgrade that restarts all nodes, the function
+// returns every validator except the one in this trial.
 func (c *Census) referenceValidators(trial *Trial, allTrials []*Trial) []chain.SetMember {
 	notOnTrial := chain.Set{Members: slices.DeleteFunc(slices.Clone(c.ConsensusSet.Members), func(setEntry chain.SetMember) bool {
 		return slices.ContainsFunc(allTrials, func(other *Trial) bool { return other.Address == setEntry.Address })
@@ -158,7 +160,8 @@ func (t *Trial) setTolerance(census *Census, referenceValidators []chain.SetMemb
 	if missShare := max(t.othersMissShare, lateVotesOf(t.earlierCommits, referenceValidators).missedShare()); missShare >= minChainLateShare {
 		t.tolerance = tolerance{missShare, shortestUnlikelyGap(missShare)}
 	}
-	// Ignore commits from before the previous pod. They may reflect a pod template that was rolled back.
+	// Ignore the commits from before the previous pod was created. A still earlier pod may have run a faulty pod
+	// template that was then rolled back, and its misses must not raise the tolerance.
 	previousPodCommits := commitsSince(t.earlierCommits, t.PreviousPod.Created)
 	if stats := voteStatsOf(previousPodCommits, t.PreviousPod.Address); stats.isOftenLate() {
 		t.tolerance.missShare = max(t.tolerance.missShare, stats.withoutLongestGap().missedShare())

@@ -100,8 +100,9 @@ func (t *Trial) UnmetRequirement(blocks int) string {
 	if !t.isShareProven(result) {
 		return fmt.Sprintf("to sign its expected share of the blocks (%d of %d so far)", result.commits-result.missed, result.commits)
 	}
-	// On a fast chain, the required blocks pass so quickly that even a CPU-starved process can sign them all before it
-	// is throttled. The validator must therefore also keep signing for about one second per required block.
+	// Suppose that 5 blocks are required, and that the chain produces them within one second. Even a process with too
+	// little CPU can sign them all before it is throttled. A canary (TestsNewTemplate), or a validator whose late votes
+	// are tolerated, must therefore also keep signing for about one second per required block.
 	minDuration := time.Duration(blocks-1) * time.Second
 	hasTimes := len(t.signatures) > 0 && !t.signatures[0].time.IsZero()
 	if hasTimes && result.timeSinceOutage < minDuration &&

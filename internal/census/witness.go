@@ -144,7 +144,8 @@ func (c *Census) WitnessProblem(witness Witness) string {
 	case status == nil:
 		return witness.Err.Error()
 	case c.Height-status.Height > CommitWindow && c.BlockTime.Sub(status.BlockTime) > nodeTimeout+witnessTimeout:
-		// A smaller lag in time proves nothing: the witness and the nodes may have answered that far apart.
+		// The lag must also be long in time. The witness and the nodes may have responded up to both timeouts apart,
+		// and a fast chain produces many blocks in that time.
 		return fmt.Sprintf("it is %d blocks behind", c.Height-status.Height)
 	case status.Earliest > 1 && status.Height-status.Earliest < CommitWindow:
 		return fmt.Sprintf("it has fewer than %d blocks", CommitWindow)

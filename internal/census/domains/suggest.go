@@ -31,7 +31,8 @@ func (pl Placement) Rebalance(kind v1alpha1.DomainKind) (moves []Move, tooStrong
 	// Margin is the most power that can fail without halting the chain.
 	maxDomainPower := quorum.Power{Total: pl.Power.Total, Live: pl.Power.Total}.Margin()
 	// Validators keep their domains in order of descending power, while there is room. The sort is stable, so of two
-	// validators with equal power, the later one in the list moves. That validator has the newer volume.
+	// validators with equal power, the later one in the list moves. That validator was added later, so it has the newer
+	// volume.
 	validators := slices.Clone(pl.Validators)
 	slices.SortStableFunc(validators, func(a, b Validator) int { return cmp.Compare(b.Power, a.Power) })
 	powerByDomain := map[string]int64{}

@@ -77,8 +77,8 @@ func (p Locations) Add(cluster string, ordinal int, address string) {
 }
 
 // ForbiddenLocations returns where private keys must be absent, according to the validators in status.roster. A key
-// must be absent from its validator's own Secret once a remote signer or another network has it. It must also be
-// absent from every cluster that does not run the validator.
+// must be absent from its validator's own Secret once a remote signer, or another ValidatorNetwork on the same chain,
+// has it. It must also be absent from every cluster that does not run the validator.
 func ForbiddenLocations(vnet *v1alpha1.ValidatorNetwork) Locations {
 	layout, locations := roster.LayoutOf(vnet), Locations{}
 	for _, entry := range vnet.Status.Roster {
@@ -93,8 +93,8 @@ func ForbiddenLocations(vnet *v1alpha1.ValidatorNetwork) Locations {
 		if entry.RemoteSigner && !keyIsMovingBack && layout.PublicKey(ordinal) == nil {
 			locations.Add(layout.Cluster(ordinal), ordinal, entry.Address)
 		}
-		// The rest concerns the network's other clusters. It skips a key that has moved to another network, because
-		// that network could run in one of those clusters.
+		// The rest concerns the network's other clusters. It skips a key that has moved to another ValidatorNetwork.
+		// That network could run in one of these clusters, and its Secret there would rightly hold the key.
 		if !layout.IsMultiCluster() || vnet.Spec.Clusters == nil || state == chain.Moved {
 			continue
 		}

@@ -25,11 +25,13 @@ const RemovedAnnotation = "rollcall.dev/key-removed-at-origin"
 func CheckKeyRemovedAtOrigin(vnet *v1alpha1.ValidatorNetwork, ordinal int, secret *corev1.Secret) error {
 	layout, tool := roster.LayoutOf(vnet), fieldmanager.SecretDeployer(secret)
 	privateEntry, publicEntry := layout.ConsensusKeyEntry(ordinal), layout.ExpandPlaceholders(vnet.Spec.Keys.PublicEntry, ordinal)
-	// managedFields do not record who has removed a data key. The private key is replaced by the public key, however,
-	// so check that the tool's origin has the public key and lacks the private key.
+	// managedFields do not record who has removed a data key, but they do record who has added one. A user who removes
+	// the private key adds the public key in its place. So if the deployment tool has written the public key, and not
+	// the private key, the change was made at the origin.
 	removedAtOrigin := fieldmanager.SourceHasEntry(secret, publicEntry) && !fieldmanager.SourceHasEntry(secret, privateEntry)
 	if _, holdsOtherKey := secret.Data[privateEntry]; holdsOtherKey {
-		// The private key was overwritten with a different key. The tool must have written that value.
+		// The private key was not deleted, but overwritten with a different key. That change comes from the origin only
+		// if the deployment tool has written the new value.
 		removedAtOrigin = fieldmanager.DeployerWroteEntry(secret, privateEntry)
 	}
 	if tool == "" || removedAtOrigin || secret.Annotations[RemovedAnnotation] == layout.Name(ordinal) {

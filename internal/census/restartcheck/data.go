@@ -41,8 +41,8 @@ func PersistDataAdvice(vnet *v1alpha1.ValidatorNetwork, name string) remedy.Advi
 type dataLocations struct{ from, to storage }
 
 // keepsDataBySpec reports whether the specs alone show that the new pod finds the data.
-func (m dataLocations) keepsDataBySpec() bool {
-	return m.from.persistence == persistent && m.to.persistence == persistent && m.from.layout == m.to.layout
+func (l dataLocations) keepsDataBySpec() bool {
+	return l.from.persistence == persistent && l.to.persistence == persistent && l.from.layout == l.to.layout
 }
 
 func (c Checker) dataLocationsOf(ctx context.Context, ordinal int, fromRevision, toRevision string) (dataLocations, error) {
@@ -59,13 +59,15 @@ func (c Checker) dataLocationsOf(ctx context.Context, ordinal int, fromRevision,
 }
 
 // storageStatusOf returns what earlier restarts have shown about the same pair of data locations. The entry's Layout is
-// a hash that identifies the pair. The result is empty if no evidence is needed, because the data is on a persistent
-// volume, and both pods start with Rollcall's wrapper rollcall-node and not with a script that could delete the data.
-func (c Checker) storageStatusOf(move dataLocations) v1alpha1.StorageStatus {
-	if move.keepsDataBySpec() && move.from.startedByRollcallNode && move.to.startedByRollcallNode {
+// a hash that identifies the pair.
+//
+// The result is empty if no evidence is needed. That requires two things: the specs show that the data is kept, and
+// both pods start the node with Rollcall's wrapper rollcall-node. Any other start script could delete the data.
+func (c Checker) storageStatusOf(locations dataLocations) v1alpha1.StorageStatus {
+	if locations.keepsDataBySpec() && locations.from.startedByRollcallNode && locations.to.startedByRollcallNode {
 		return v1alpha1.StorageStatus{}
 	}
-	layout := fmt.Sprintf("%.8x", sha256.Sum256([]byte(move.from.layout+"\x00"+move.to.layout)))
+	layout := fmt.Sprintf("%.8x", sha256.Sum256([]byte(locations.from.layout+"\x00"+locations.to.layout)))
 	for _, record := range c.Network.Status.Storage {
 		if record.Layout == layout {
 			return record
@@ -83,12 +85,12 @@ func (c Checker) storageStatusOf(move dataLocations) v1alpha1.StorageStatus {
 func (c Checker) StorageStatus(
 	ctx context.Context, ordinal int, fromRevision, toRevision string,
 ) (record v1alpha1.StorageStatus, isSettled bool, err error) {
-	move, err := c.dataLocationsOf(ctx, ordinal, fromRevision, toRevision)
+	locations, err := c.dataLocationsOf(ctx, ordinal, fromRevision, toRevision)
 	if err != nil {
 		return record, true, err
 	}
-	record = c.storageStatusOf(move)
-	return record, record.KeptSince != nil || move.keepsDataBySpec() && record.LostBy == "", nil
+	record = c.storageStatusOf(locations)
+	return record, record.KeptSince != nil || locations.keepsDataBySpec() && record.LostBy == "", nil
 }
 
 // checkDataSurvives checks that the new pod finds the chain data and priv_validator_state.json. Evidence from an
@@ -97,32 +99,32 @@ func (in *checkInput) checkDataSurvives(ctx context.Context) (Result, error) {
 	if in.nodeState.Pod == nil {
 		return Result{}, nil
 	}
-	move, err := in.dataLocationsOf(ctx, in.Ordinal, in.nodeState.PodRevision, in.Revision)
+	locations, err := in.dataLocationsOf(ctx, in.Ordinal, in.nodeState.PodRevision, in.Revision)
 	if err != nil {
 		return Result{}, err
 	}
-	name, sameLocation := in.NodeStates.Layout.Name(in.Ordinal), dataLocations{move.from, move.from}
-	// If the current location is known to lose data, judge the restart by that location, even if the new template has
-	// corrected the mount. The correction alone does not bring the data to the new mount. Another node may have passed
-	// the same restart only because a user had copied its data there first, so its success proves nothing for this
-	// node.
-	if !in.isKnownToSurvive(sameLocation) && (move.from.persistence == ephemeral || in.storageStatusOf(sameLocation).LostBy != "") {
-		move = sameLocation
+	name, sameLocation := in.NodeStates.Layout.Name(in.Ordinal), dataLocations{locations.from, locations.from}
+	// Suppose that the running pod keeps its data in an emptyDir, and that the new pod template mounts a persistent
+	// volume instead. The restart still loses the data, because nothing copies it to that volume. Another node may have
+	// survived the same change, but only because a user had copied its data first. So if the running pod's location is
+	// known to lose data, ignore the new template, and judge the restart as if the location stayed the same.
+	if !in.isKnownToSurvive(sameLocation) && (locations.from.persistence == ephemeral || in.storageStatusOf(sameLocation).LostBy != "") {
+		locations = sameLocation
 	}
 	result := Result{Verdict: Refused, Advice: PersistDataAdvice(in.Network, name)}
-	switch lostBy := in.storageStatusOf(move).LostBy; {
-	case in.isKnownToSurvive(move):
+	switch lostBy := in.storageStatusOf(locations).LostBy; {
+	case in.isKnownToSurvive(locations):
 		return Result{}, nil
-	case move.from.persistence == ephemeral:
-		result.Message = move.from.problem + ", so a new pod loses the chain data and the signing state"
-	case move.to.persistence == ephemeral:
-		result.Message = "in the pending pod template, " + move.to.problem
+	case locations.from.persistence == ephemeral:
+		result.Message = locations.from.problem + ", so a new pod loses the chain data and the signing state"
+	case locations.to.persistence == ephemeral:
+		result.Message = "in the pending pod template, " + locations.to.problem
 		result.Advice = remedy.New("correct the mount or --home in the pod template, or accept the loss of the data: %s",
 			AcceptDataLossCommand(in.Network, name))
 	case lostBy != "":
 		result.Message = lostBy + " has lost its chain data in a restart with the same mounts"
 		result.Advice = remedy.New("if that node was reset on purpose, only set the annotation; otherwise %s", result.Advice)
-	case move.keepsDataBySpec():
+	case locations.keepsDataBySpec():
 		return Result{}, nil
 	default:
 		result = Result{Verdict: Unknown, Advice: remedy.New("restart one node, which shows whether the data survives: %s", remedy.Roll(name)),
@@ -136,12 +138,13 @@ func (in *checkInput) checkDataSurvives(ctx context.Context) (Result, error) {
 	return result, nil
 }
 
-// isKnownToSurvive reports whether an earlier restart shows that this pod's data survives the move.
-func (in *checkInput) isKnownToSurvive(move dataLocations) bool {
-	record := in.storageStatusOf(move)
+// isKnownToSurvive reports whether an earlier restart with the same data locations shows that this pod's data survives.
+func (in *checkInput) isKnownToSurvive(locations dataLocations) bool {
+	record := in.storageStatusOf(locations)
 	// KeptSince is the creation time of a pod that found its predecessor's data, and LostBy names a node that lost its
-	// data. If both are set, the cause of the loss was fixed in between, and pods older than KeptSince are still at
-	// risk unless their specs show otherwise.
+	// data. If both are set, one restart lost the data, a user fixed the cause, and a later restart kept the data. A
+	// pod that was created before KeptSince may lack that fix. Such a pod counts as safe only if the specs show that
+	// its data is kept.
 	return record.KeptSince != nil &&
-		(record.LostBy == "" || move.keepsDataBySpec() || !in.nodeState.Pod.CreationTimestamp.Before(record.KeptSince))
+		(record.LostBy == "" || locations.keepsDataBySpec() || !in.nodeState.Pod.CreationTimestamp.Before(record.KeptSince))
 }

@@ -54,8 +54,9 @@ func (in *checkInput) checkKeyMount(ctx context.Context) (Result, error) {
 		return Result{}, err
 	}
 	mountWasRemoved, mountsOnlyOtherKeys := previous != nil && in.mountsKey(previous, in.Ordinal), in.mountsOtherKey(nextPod)
-	// A node that has already run without the mount might get its key in another way. With rollcall-node, which reads
-	// all keys from one directory, that is assumed only if the current pod is ready.
+	// A node that has already run without the mount might get its key in another way. That is unlikely with
+	// rollcall-node, which reads all keys from one directory. So for rollcall-node, require proof: the current pod must
+	// be ready.
 	mayHaveOtherSource := previous != nil && (workload.IsReady(in.nodeState.Pod) || !runsRollcallNode(nextPod))
 	if !mountWasRemoved && (!mountsOnlyOtherKeys || mayHaveOtherSource) {
 		return Result{}, nil
@@ -160,7 +161,7 @@ func (in *checkInput) adviseMount(ctx context.Context, nextPod *corev1.Pod, secr
 		advice = remedy.New("%s (for a generated manifest, generate it again with --accounts %d, and apply it)", advice, accounts)
 	}
 	needsRoll := !in.usesCurrentTemplate() || in.nodeState.PodRevision == in.nodeState.TemplateRevision || !in.nodeState.ExpectsPod
-	if inSharedStatefulSet && needsRoll { // editing the template is not enough: a new pod gets the revision of the running pods
+	if inSharedStatefulSet && needsRoll { // until a rolling restart deploys the edited template, a new pod gets the revision of the running pods
 		advice = remedy.New("%s, and deploy that with %s", advice, remedy.Roll())
 	}
 	switch {

@@ -41,7 +41,9 @@ func (in *checkInput) newKeySource(ctx context.Context, previous, next *corev1.P
 		}
 	}
 	switch {
-	case othersMountSecrets: // injector settings and commands apply to all validators, so they do not explain one missing mount
+	case othersMountSecrets:
+		// An injector or a changed command would supply the keys of all validators that share the pod template. The
+		// other validators still mount their Secrets, so neither explains why only this validator's mount is gone.
 	case injectorSettings(next).Difference(injectorSettings(previous)).Len() > 0:
 		return "an injector", nil
 	case !keySettings(next).Equal(keySettings(previous)):

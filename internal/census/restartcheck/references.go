@@ -23,8 +23,8 @@ func (in *checkInput) checkReferences(ctx context.Context) (Result, error) {
 		return Result{}, err
 	case missing != "" && in.Revision != "" && in.Revision != in.nodeState.TemplateRevision:
 		advice := remedy.New("restore it, or deploy the pending pod template first: %s", remedy.Roll())
-		// The operation may be an upgrade. Shortly before the upgrade height, Rollcall refuses the rolling restart
-		// that is advised above, so offer an alternative.
+		// An operation that edits the workload may be an upgrade. The advice above is a rolling restart, but Rollcall
+		// refuses rolling restarts when the chain is close to the upgrade height. So offer an alternative.
 		if in.EditsWorkload {
 			advice = remedy.New("%s; if the height is too near for that, put the new image into the pod template, and %s",
 				advice, remedy.RunCommandAgain)
@@ -84,8 +84,11 @@ func (in *checkInput) withMountedVolumesOnly(pod corev1.PodSpec) *corev1.PodSpec
 	return &pod
 }
 
-// checkRollback checks that the node could return to its previous revision if the new revision fails. If an object of
-// the previous revision is missing, it only warns, because deploying the new revision removes that dependency.
+// checkRollback checks that the node could return to its previous revision if the new revision fails.
+//
+// Suppose that the previous revision needs a ConfigMap that was deleted. A rollback is then impossible, but the check
+// only warns. A refusal would keep the node on a revision that cannot start again, and deploying the new revision
+// repairs that.
 func (in *checkInput) checkRollback(ctx context.Context) (Result, error) {
 	mayNeedRollback := in.RollbackRevision != "" && in.RollbackRevision != in.Revision
 	if in.nodeState.PrunesRevisions {

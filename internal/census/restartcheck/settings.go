@@ -48,9 +48,9 @@ const (
 // StaleSettings finds the nodes that need a restart although their pod template is unchanged. It skips objects that
 // it cannot read.
 //
-// Kubernetes records only when a writer last changed an object, and not what changed. A harmless edit, such as a change
-// of a label or of genesis.yaml, therefore also makes a node count as stale, unless the node reports that it runs the
-// current settings.
+// Kubernetes records only when a writer last changed an object, and not what changed. So after a harmless edit, such as
+// a new label or a change of genesis.yaml, a node seems stale too. The function leaves such a node out only if
+// rollcall-node confirms that it runs with the current settings.
 func (c Checker) StaleSettings(ctx context.Context) (all []StaleSetting) {
 	nodesByConfigMap, suspects := map[string][]string{}, c.startedBeforeEdits(ctx)
 	isCurrent := concurrent.Map(suspects, parallelNodes, func(candidate possiblyStaleNode) bool { return c.runsCurrentSettings(ctx, candidate) })

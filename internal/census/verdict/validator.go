@@ -33,7 +33,8 @@ const (
 	// AwaitingBlocks means that the validator is in the set and has no known fault, while the chain is halted or its
 	// state is unknown.
 	AwaitingBlocks SigningState = "Waiting"
-	// NotRequired means that the validator need not sign: it was removed, or another network has its key.
+	// NotRequired means that the validator need not sign: it was removed, or its key has moved to another
+	// ValidatorNetwork on the same chain.
 	NotRequired SigningState = "Released"
 )
 
@@ -186,8 +187,10 @@ func (cl classifier) isBeingStaked(validator census.Validator) bool {
 	}
 }
 
-// hasDroppedOut reports whether a validator that is outside the set was in it before, according to status.roster. Such
-// a validator is not about to join, even if an outdated staking record still shows it as bonded.
+// hasDroppedOut reports whether a validator has only just left the consensus set. The caller has found it outside the
+// set, but status.roster records that it joined at an earlier height, and does not record yet that it has left. Its
+// staking record may be outdated too, and still show it as bonded. Such a validator must not be taken for one that is
+// about to join.
 func (cl classifier) hasDroppedOut(validator census.Validator) bool {
 	return slices.ContainsFunc(cl.network.Status.Roster, func(e v1alpha1.RosterEntry) bool {
 		return int(e.Ordinal) == validator.Ordinal && e.LeftHeight == 0 &&

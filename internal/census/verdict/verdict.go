@@ -124,9 +124,9 @@ func (v Verdict) chainProgress(observed *census.Census, options Options) (State,
 	case len(observed.Commits) == 0:
 		return Unknown, ReasonNoCommits
 	case IsBlockOverdue(observed) && !options.LacksPodData && !v.ReadyPower.HasQuorum():
-		// Too many pods have failed for a quorum. The last commits are from before those failures, so they do not show
-		// who signs now. An overdue block alone would not justify this result, because clock skew can make a block seem
-		// late.
+		// The next block is overdue, and the ready pods lack a quorum, so the chain has probably just halted. The last
+		// commits are from before the pods failed, and do not show who signs now. Both signs are required, because a
+		// wrong clock can make a block seem overdue on a working chain.
 		return Unknown, ReasonBlockOverdue
 	}
 	return Healthy, census.ReasonSigning

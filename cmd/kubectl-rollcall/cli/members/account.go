@@ -41,8 +41,9 @@ func (m *Member) applyAccount(ctx context.Context, dryRun bool) (types.UID, erro
 	return account.UID, nil
 }
 
-// ensureToken returns the Secret with a ServiceAccount token that the member cluster accepts, and creates the token if needed. It uses a token
-// from a Secret because such a token does not expire. Nothing could renew the copies of an expiring token in the other member clusters.
+// ensureToken returns the Secret with a ServiceAccount token that the member cluster accepts, and creates the token if
+// needed. It uses a token from a Secret because such a token does not expire. The token is copied to the other member
+// clusters, and nothing could renew those copies if it expired.
 func (m *Member) ensureToken(ctx context.Context, accountUID types.UID) (*corev1.Secret, error) {
 	secrets := m.clients.Kube.CoreV1().Secrets(m.clients.Namespace)
 	if err := m.discardInvalidToken(ctx, accountUID); err != nil {
@@ -54,7 +55,8 @@ func (m *Member) ensureToken(ctx context.Context, accountUID types.UID) (*corev1
 	cause := errors.New("the token controller has not filled the Secret")
 	const immediate, dryRun = true, false
 	err := wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, tokenTimeout, immediate, func(context.Context) (done bool, err error) {
-		// Apply the Secret on every poll. The token controller may still be deleting the tokens of a previous ServiceAccount of this name.
+		// Apply the Secret on every poll, because it can disappear. If an earlier ServiceAccount of this name was just
+		// deleted, the token controller may still be deleting that account's tokens, and can delete the new Secret too.
 		secret, err = secrets.Apply(ctx, request, applyOptions(dryRun))
 		if err != nil || authInfoOf(secret).Token == "" {
 			return false, m.explainError(err, "apply Secret "+rbac.CrossClusterAccount)

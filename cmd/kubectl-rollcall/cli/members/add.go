@@ -76,7 +76,9 @@ func (c Contexts) inspectAllMembers(ctx context.Context, request Addition) (clus
 	if known, err = storedCredentials(ctx, c.Own); err != nil {
 		return nil, nil, c.explainError(err, "read Secret "+credentialsSecret)
 	}
-	// Repeat until no further member is found, because a member that an earlier command has skipped stores an incomplete list.
+	// Repeat until no further member is found, because a member's list can be incomplete. Suppose that cluster A was
+	// down, and was skipped, when cluster C was added. A's Secret then lacks C, and only the Secret of another member
+	// leads to C.
 	for count := -1; count < len(known); {
 		count = len(known)
 		others := slices.DeleteFunc(slices.Sorted(maps.Keys(known)), func(name string) bool {
@@ -104,8 +106,9 @@ func (c Contexts) inspectAllMembers(ctx context.Context, request Addition) (clus
 	return clusters, known, err
 }
 
-// merge adds the credentials that a member stores. If two members store different credentials for cluster X, the copy in X itself wins.
-// That copy is always the newest, because a renewal of X's credentials can skip any member except X.
+// merge adds the credentials that a member stores. If two members store different credentials for cluster X, the copy
+// in X itself wins. That copy is always the newest: a command that renews X's credentials may skip other members, but
+// always updates X.
 func (c credentials) merge(m *Member) {
 	for name, entry := range m.storedCredentials {
 		if _, found := c[name]; !found || name == m.Name {
@@ -169,7 +172,8 @@ func caBundle(config *rest.Config, server string, clusterCA []byte) ([]byte, err
 	if err := rest.LoadTLSFiles(config); err != nil {
 		return nil, fault.New(fault.Config, "cannot read the certificates of the context").Wrap(err)
 	}
-	if server == config.Host && !config.Insecure || bytes.Contains(config.CAData, clusterCA) {
+	contextVerifiesServer := server == config.Host && !config.Insecure
+	if contextVerifiesServer || bytes.Contains(config.CAData, clusterCA) {
 		return config.CAData, nil
 	}
 	return slices.Concat(config.CAData, []byte("\n"), clusterCA), nil

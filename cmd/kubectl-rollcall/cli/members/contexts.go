@@ -54,8 +54,9 @@ func (c Contexts) config(name string) (*rest.Config, error) {
 // Reach returns the member name of the cluster that the command line selects, and the clients of all members. A step.Session calls it when
 // a network spans several clusters.
 //
-// If all validators run in one cluster, the user need not have contexts for the other members. In that case Reach returns no clients
-// unless a majority of the members responds, and the network is read from the selected cluster alone.
+// If all validators run in one cluster, the user need not have contexts for the other members. For such a network,
+// Reach first tests the contexts. If no majority of the members responds, it returns no clients, and the caller reads
+// the network from the selected cluster alone.
 func (c Contexts) Reach(ctx context.Context, n *v1alpha1.ValidatorNetwork) (string, map[string]*kube.Clients) {
 	names := n.Spec.Clusters.Names
 	if !roster.LayoutOf(n).IsMultiCluster() && !c.reachesMajority(ctx, names) {

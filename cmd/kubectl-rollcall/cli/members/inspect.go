@@ -106,7 +106,8 @@ func (m *Member) checkCRDs(ctx context.Context) error {
 			return m.explainError(err, "list "+resource.Resource)
 		}
 	}
-	// The OpenAPI schema is published shortly after its CRD is served, so an error is ignored.
+	// UnknownFields reads the OpenAPI schema, which the API server publishes a moment after it starts to serve a CRD.
+	// The call can therefore fail for a CRD that was just applied, so its error is ignored.
 	if unknown, _ := crds.UnknownFields(ctx, m.clients); len(unknown) > 0 {
 		return fault.New(fault.Config, "the CRDs of cluster %s are older than this plugin, and lack %s",
 			m.Name, fault.Truncate(strings.Join(unknown, ", "), 300)).
