@@ -145,8 +145,9 @@ func (f Finishers) FinishAfterHalt(ctx context.Context, session *step.Session, t
 	return err
 }
 
-// batchesByUrgency groups the transitions, most urgent first. Restarts of the same urgency form one batch, because
-// their validators would all be jailed for downtime at about the same time. Every other transition is finished alone.
+// batchesByUrgency groups the transitions, most urgent first. Restarts of the same urgency form one batch. Their
+// validators all miss blocks meanwhile, so if they were finished one after another, the last could be jailed for
+// downtime before its turn. Every other transition is finished alone.
 func batchesByUrgency(vnet *v1alpha1.ValidatorNetwork, pending roster.Ordinals) (grouped []roster.Ordinals) {
 	byUrgency := map[int]roster.Ordinals{}
 	for _, ordinal := range pending {
@@ -201,12 +202,14 @@ func (f Finishers) finishBatch(
 // clearStall clears the stall of a transition whose validator works again, so that it can be verified.
 func clearStall(current *v1alpha1.Transition) {
 	current.Stalled, current.JailHeight = "", 0
-	// A user may have replaced the chain data meanwhile. A lower height must then not count as data lost by the restart.
+	// DataHeight is the node's height before the restart, and a lower height afterwards normally means that the restart
+	// has lost data. But a user may have replaced the chain data during the stall, so drop that comparison.
 	if current.Before != nil {
 		current.Before.DataHeight = 0
 	}
-	// A stalled rollback or resync continues as a plain restart. A user has since chosen the revision, and the resync
-	// request was withdrawn.
+	// A stalled rollback or resync continues as a plain restart. There is nothing left to roll back, because a user has
+	// since chosen the pod's revision. There is no data left to replace either, because the resync request was
+	// withdrawn.
 	if kind := transition.TraitsOf(current); kind.IsRollback || kind.ReplacesData {
 		transition.ChangeKind(current, v1alpha1.TransitionRestart)
 	}

@@ -100,17 +100,19 @@ var rules = map[operation.Name]rule{
 		if s.isNamed {
 			return transition.TraitsOf(s.Transition).ReplacesData && !s.isStalled()
 		}
-		// A stalled transition must not block the restart that repairs another validator, or two stalled validators
-		// would block each other. During a halt it also must not block a restart of named validators, because the
-		// stalled validator's own repair cannot be verified without blocks.
+		// A stalled transition of another validator does not block the roll in two cases:
+		//   - The roll may itself be a repair. If validator-1 and validator-2 are both stalled, each would block the
+		//     restart that repairs the other.
+		//   - The chain is halted, and the user has named the nodes to restart. The stalled validator cannot be
+		//     repaired first, because its repair is verified by new blocks.
 		if (s.runNamesRepairTarget || s.runHasNames && s.chainHalted) && s.isStalled() {
 			return false
 		}
 		return s.runHasNames || transition.TraitsOf(s.Transition).FinishingOperation != operation.Roll
 	}},
-	// Nothing blocks an upgrade, because the chain halts for it in any case. But the upgrade holds the network's lock
-	// until the upgrade height, and no repair can run meanwhile. A repair that may still succeed is therefore retried
-	// first.
+	// Nothing blocks an upgrade, because the chain halts for it in any case. But once the upgrade has begun, it holds
+	// the network's lock until the upgrade height, and no other run can finish a transition. So if the attempt to
+	// finish a transition fails for a transient cause, that attempt is retried before the upgrade begins.
 	operation.Upgrade: {
 		takesOver: func(s situation) bool { return s.Kind == v1alpha1.TransitionUpgrade },
 		blockedBy: matchNone, neverBlocked: true, failsOnTransientError: true,
@@ -155,7 +157,8 @@ func (r rule) blocks(s situation) bool {
 		return s.isNamed && r.blockedBy(s)
 	}
 	stalledFollower := s.isFollower && s.isStalled()
-	return s.runIsResumed && !stalledFollower || s.isDesired && r.blockedBy(s)
+	blocksResumedRun := s.runIsResumed && !stalledFollower
+	return blocksResumedRun || s.isDesired && r.blockedBy(s)
 }
 
 // postpones reports whether a transition is left unfinished for now, because it only waits for blocks, and this run may

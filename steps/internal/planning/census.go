@@ -15,7 +15,7 @@ import (
 
 // TakeCensus returns the snapshot of the pods and the chain (the "census") from which a plan is made. It returns an
 // error if the chain has rotated a validator's consensus key, and the Secret still holds the old key. The validator's
-// next pod would start with that key.
+// next pod would start with the old key, which the chain no longer accepts.
 func TakeCensus(ctx context.Context, session *step.Session) (*census.Census, error) {
 	snapshot, err := session.TakeCensus(ctx, census.Options{DesiredValidators: session.DesiredValidators})
 	if err != nil {

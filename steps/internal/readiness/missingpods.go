@@ -28,8 +28,9 @@ type missingPod struct {
 	refusal      workload.Failure // why the API server rejects the pod; empty if no rejection is known
 }
 
-// observe updates the missing pods. Every restart leaves a pod missing briefly, so the controller's events are read
-// only after a delay. An old event about a rejected pod would otherwise be taken for the cause.
+// observe updates the missing pods. It reads the controller's events only for a pod that has been missing for a while.
+// Every restart leaves a pod missing briefly, and the events may still include an old rejection. Read too early, that
+// event would make a normal restart look like a rejected pod.
 func (t *missingPodTracker) observe(ctx context.Context, states *workload.NodeStates, nodes roster.Ordinals, now time.Time) {
 	var needEventCheck roster.Ordinals
 	pods := map[int]missingPod{}

@@ -24,8 +24,9 @@ import (
 const (
 	// measurementInterval is the time between two measurements of a pod.
 	measurementInterval = 5 * time.Second
-	// minLagReduction is how much a node's lag behind the chain must shrink to count as progress. The lag of any node
-	// varies by a block time.
+	// minLagReduction is how much a node's lag behind the chain must shrink to count as progress. A smaller change
+	// means nothing, because the lag is the age of the node's last block, and so varies by a block time even without
+	// progress.
 	minLagReduction = 10 * time.Second
 )
 

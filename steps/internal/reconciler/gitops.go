@@ -16,14 +16,17 @@ import (
 // the tools' health checks read it. The "hold" annotation keeps the tool from changing the StatefulSet while an
 // operation is unfinished.
 
-// annotateStatefulSets updates the annotations for Flux and Argo CD. Call it after the conditions are written,
-// because a GitOps health check reads the ValidatorNetwork's conditions as soon as a revision is annotated as reported.
-// It needs no lock: the write carries the StatefulSet's current fencing token, so it fails after a write by any later
-// run.
+// annotateStatefulSets updates the annotations for Flux and Argo CD.
+//
+// Call it after the ValidatorNetwork's conditions are written. A GitOps health check reads those conditions as soon as
+// it sees the "reported" annotation, and must not find outdated conditions.
+//
+// It does not need the network's lock. Each write carries the fencing token that the StatefulSet had when it was read.
+// If a later run has written the StatefulSet in the meantime, the token is higher, and the write fails.
 func annotateStatefulSets(ctx context.Context, s *step.Session, workloads *workload.NodeStates, report drift.Report) {
-	rolloutState := rollout.NewPlanner(s.Network, workloads)
-	for _, ordinal := range rolloutState.GitOpsManagedNodes() {
-		nodeState, annotations := workloads.ByOrdinal[ordinal], rolloutState.GitOpsAnnotations(ordinal)
+	planner := rollout.NewPlanner(s.Network, workloads)
+	for _, ordinal := range planner.GitOpsManagedNodes() {
+		nodeState, annotations := workloads.ByOrdinal[ordinal], planner.GitOpsAnnotations(ordinal)
 		// Keep an existing "hold" annotation only if a repair follows. That repair removes the annotation when it ends.
 		repairEndsHold := report.Repair != nil && (annotations.Hold != "" || nodeState.GitOps.RolledBackRevision() != "")
 		annotations.Hold = ""

@@ -11,8 +11,8 @@ import (
 
 // A network that spans several Kubernetes clusters has a watcher (a process that reconciles continuously) in each. If
 // the clusters cannot reach each other, the watchers see different states, and would keep overwriting each other's
-// status. A watcher with a partial view, which cannot read one of the clusters, therefore does not repeat the same
-// findings for a while after another process has overwritten them.
+// status. So a watcher that cannot read one of the clusters (it has a "partial view") gives way: if another process
+// overwrites its findings, it does not write the same findings again for a while.
 
 // statusYieldPeriod is how long a watcher that cannot read all clusters leaves the status updates to another process.
 const statusYieldPeriod = 5 * time.Minute

@@ -30,9 +30,9 @@ func readLock(ctx context.Context, s *step.Session, n *v1alpha1.ValidatorNetwork
 // renewalTolerance is the time that a holder gets, in addition to the TTL, to renew the lock.
 const renewalTolerance = 5 * time.Second
 
-// isLockAbandoned reports whether the lock might be held by a dead run, and no other run would take it over. If the
-// holder is known to have ended, but its operation is still recorded as running, the result is false, because the
-// repair of that operation takes over the lock.
+// isLockAbandoned reports whether the lock might be held by a dead run, and no other run would take it over. Suppose
+// that the holder is known to have ended, but the status still shows its operation as running. The result is false,
+// because a repair run will be started for that operation, and will take over the lock.
 func isLockAbandoned(s *step.Session, n *v1alpha1.ValidatorNetwork, state lock.HolderState) bool {
 	if state.IsBusy() {
 		// A busy lock is suspect in two cases: its holder cannot be looked up, or the holder is this process itself,
@@ -45,8 +45,8 @@ func isLockAbandoned(s *step.Session, n *v1alpha1.ValidatorNetwork, state lock.H
 	return hasHolder && (op == nil || op.Phase != v1alpha1.OperationRunning) && !guardswitch.DisabledByTest("release-ended-run")
 }
 
-// releaseAbandoned acquires and releases the lock, and returns its state afterwards. A holder that
-// cannot be looked up keeps the lock if it renews it within the TTL.
+// releaseAbandoned acquires and releases the lock, and returns its state afterwards. If it is unknown whether the
+// holder's run still exists, the function first waits for one TTL. A holder that renews the lock in that time keeps it.
 func releaseAbandoned(ctx context.Context, s *step.Session, n *v1alpha1.ValidatorNetwork, state lock.HolderState) (lock.HolderState, error) {
 	networkLock, err := s.NewLock(n)
 	if err != nil {

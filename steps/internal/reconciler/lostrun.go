@@ -16,7 +16,7 @@ import (
 
 // A pod on a lost Kubernetes node never ends, and neither does its Workflow or Job. The only sign that such a run has
 // stopped working is that it no longer renews the network's lock. This file detects that, both for any lock holder and
-// for the Workflow of a repair that reconcile is waiting for.
+// for the Workflow of a repair that the periodic reconciliation has started and is waiting for.
 
 // hasStoppedRenewing reports whether the lock holder's run still exists, but seems to have stopped renewing the lock.
 func hasStoppedRenewing(s *step.Session, state lock.HolderState) bool {

@@ -62,12 +62,13 @@ func checkRestarts(
 }
 
 // checkIrreversibleRetry handles a pod template that was first deployed with --no-rollback, and has failed. It returns
-// an error unless the user passes the flag again. Otherwise each retry would break one more validator, with no way
-// back.
+// an error unless the user passes the flag again. A pod that fails with such a template is not rolled back. So each
+// plain retry of the roll would break one more validator, and leave it broken.
 func checkIrreversibleRetry(session *step.Session, observed *census.Census, rolling plan.RollingRestart, remaining roster.Ordinals) error {
 	planner := rollout.NewPlanner(session.Network, observed.NodeStates)
 	for _, o := range remaining {
-		// BaseRevision is the revision that the node is known to work with.
+		// BaseRevision is the revision that the node is known to work with. If the node already works with the
+		// template, a restart deploys nothing new, and is allowed.
 		failedIrreversibly := rolling.DeploysTemplate && !rolling.NoRollback &&
 			planner.IsIrreversible(o) && planner.HasFailedTemplate(o)
 		if failedIrreversibly && planner.BaseRevision(o) != observed.NodeStates.ByOrdinal[o].TemplateRevision {
@@ -108,7 +109,8 @@ func completePlan(
 	if firstRestart == nil || observed.IsHalted() {
 		return nil
 	}
-	// A trial is the time for which a new pod must stay ready. A real run, which holds the lock, returns here.
+	// A trial is the time for which a new pod must stay ready. Only a dry run, which does not hold the network's lock,
+	// goes on to the checks below.
 	if err := restartPacer.addTrialTimes(ctx, observed, rollPlan, transitions); err != nil || s.LockHold != nil {
 		return err
 	}

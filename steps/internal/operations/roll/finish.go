@@ -18,9 +18,9 @@ import (
 // quorum check that allowed it is out of date.
 func FinishRestart(ctx context.Context, _ *step.Session, runner *restart.Runner, batch roster.Ordinals, nodeStates *workload.NodeStates) error {
 	var started roster.Ordinals
-	// The interrupted run might have left the update strategy OnDelete. Any pod that was evicted since then has the new
-	// template too, so it is verified together with the batch. RecordBystanders finds those pods, and records their
-	// restarts in the status.
+	// The interrupted run might have left the StatefulSet's update strategy at OnDelete. With that strategy, a pod
+	// outside the batch also gets the new pod template if it is evicted. Such a pod is called a bystander, and must be
+	// verified together with the batch. RecordBystanders finds these pods, and records their restarts in the status.
 	if runner.LastCensus != nil {
 		var err error
 		if started, err = runner.RecordBystanders(ctx, runner.LastCensus, batch); err != nil {
@@ -49,9 +49,9 @@ func FinishRollback(ctx context.Context, _ *step.Session, runner *restart.Runner
 }
 
 // startBlockedPods creates the pods that a StatefulSet with the policy OrderedReady does not recreate while a pod with
-// a lower ordinal is unready. It acts only in a run that the periodic reconciliation has started. It must be that run's
-// first action: the run ends as soon as it meets a restart that needs the user's help, and would then never create the
-// pods.
+// a lower ordinal is unready. It acts only in a run that the periodic reconciliation has started. Call it before
+// anything else in that run. The restart of the unready pod may need the user's help, and the run ends as soon as it
+// finds such a restart. A later call would therefore never be reached.
 func startBlockedPods(ctx context.Context, session *step.Session) error {
 	if !session.Common.Resume || session.LockHold == nil || session.Layout.HasNamedValidators() {
 		return nil

@@ -71,9 +71,9 @@ func followerExclusionReason(
 		return step.ErrorAdvice(err)
 	case health.State == census.Down && !observed.IsHalted():
 		return remedy.New("%s; to restart it, run: %s", health.Message, rollByName)
-	// When a validator fails with a new template, the followers' templates are marked as failed too. Retrying the
-	// validator also retries the followers. A follower is therefore excluded only if its template has failed and no
-	// validator's has.
+	// Suppose that a validator has failed with a new pod template. The followers' templates were then marked as failed
+	// too, although no follower was at fault. A roll that tries the validator again should include those followers. So
+	// a failed template excludes a follower only if no validator's template has failed.
 	case rolling.DeploysTemplate && planner.HasFailedTemplate(ordinal) && !planner.HasFailedTemplate(roster.WithoutFollowers(rolling.Ordinals)...):
 		return remedy.New("its pod template has failed; to try it again, run: %s", rollByName)
 	}

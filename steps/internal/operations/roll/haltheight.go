@@ -23,8 +23,9 @@ import (
 // a governance vote. If only some nodes have the setting at that height, the chain may halt or split.
 
 // checkHaltHeightNotWithdrawn returns an error if the roll would give further nodes a halt height that a user has since
-// removed from spec.upgrades, or replaced. Those nodes would stop at a height at which no upgrade takes place, and the
-// roll holds the lock that the correction needs. A roll of named nodes continues, because it may be an urgent repair.
+// removed from spec.upgrades, or replaced. Those nodes would stop at a height at which no upgrade takes place. Another
+// run must correct the setting, and can take the network's lock only after this roll has ended. A roll of named nodes
+// continues, because it may be an urgent repair.
 func (r *roller) checkHaltHeightNotWithdrawn(snapshot *census.Census) error {
 	if !r.DeploysTemplate || len(r.session.Common.Names) > 0 {
 		return nil
@@ -33,7 +34,9 @@ func (r *roller) checkHaltHeightNotWithdrawn(snapshot *census.Census) error {
 	for _, ordinal := range r.RemainingNodes(snapshot) {
 		height := snapshot.NodeStates.ByOrdinal[ordinal].HaltHeight
 		isDeclared := slices.ContainsFunc(r.session.Network.Spec.Upgrades, func(entry v1alpha1.UpgradeSpec) bool { return entry.HaltHeight == height })
-		// The next roll corrects the template, unless it refuses the new height. It must then not end here again.
+		// End this roll only if the next roll can do better. Suppose that a user replaces halt height 100 with 200
+		// during this roll. This roll ends, and the next roll normally writes 200 into the pod templates. But if that
+		// roll rejects 200, the templates keep 100, and ending that roll too would gain nothing.
 		isCorrectable := change.TemplatesToEdit.Has(ordinal) && (change.IsRemoval() || height == r.initialHaltHeight)
 		if height > snapshot.Height && !isDeclared && isCorrectable {
 			return fault.New(fault.Refused, "halt height %d was removed from spec.upgrades, so no further node gets it", height).
@@ -47,8 +50,8 @@ func (r *roller) checkHaltHeightNotWithdrawn(snapshot *census.Census) error {
 // time. It does so only while more than half of the nodes lack the setting, when reverting is faster than continuing.
 //
 // With the error, it records the pod templates as failed, which makes the periodic reconciliation remove the setting.
-// The reconciliation would otherwise continue the roll: this run has measured how slow the restarts are, but the
-// reconciliation has only an estimate.
+// The error alone would not be enough. Only this run has measured how slow the restarts are. The reconciliation uses an
+// estimate of the restart time, would conclude that there is enough time, and would continue the roll.
 func (r *roller) checkHaltHeightReachableInTime(ctx context.Context, observed *census.Census) error {
 	height := plan.NextHaltHeight(r.session.Network, observed.Height)
 	if height == 0 || !r.DeploysTemplate || len(r.restartCount) == 0 {
@@ -90,14 +93,14 @@ func (r *roller) requireHaltHeightConfirmed(ctx context.Context, observed *censu
 	lacksHaltHeight := func(ordinal int) bool {
 		return workload.HaltHeight(workload.NodeContainer(nodeStates.ByOrdinal[ordinal].Pod)) != height
 	}
-	setsOnMoreNodes := r.DeploysTemplate && slices.ContainsFunc(remaining, func(ordinal int) bool {
+	rollSpreadsHaltHeight := r.DeploysTemplate && slices.ContainsFunc(remaining, func(ordinal int) bool {
 		return nodeStates.ByOrdinal[ordinal].HaltHeight == height && lacksHaltHeight(ordinal)
 	})
 	nodes := slices.DeleteFunc(nodeStates.ExpectedNodes().Without(remaining), func(ordinal int) bool {
 		if lacksHaltHeight(ordinal) || r.haltHeightConfirmed[nodeStates.ByOrdinal[ordinal].Pod.UID] || !workload.IsReady(nodeStates.ByOrdinal[ordinal].Pod) {
 			return true
 		}
-		return !setsOnMoreNodes && r.restartCount[ordinal] == 0
+		return !rollSpreadsHaltHeight && r.restartCount[ordinal] == 0
 	})
 	nodesIgnoringSetting, queryErrors := r.session.ConfirmHaltHeights(ctx, nodeStates, nodes)
 	if err := upgrade.RequireHaltHeightConfirmed(r.session.Network, nodeStates, height, nodesIgnoringSetting); err != nil {

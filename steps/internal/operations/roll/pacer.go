@@ -33,17 +33,17 @@ type pacer struct {
 }
 
 func newPacer(ctx context.Context, session *step.Session, atOnce operation.RestartLimit) *pacer {
-	dataUnknown := func(observed *census.Census, o int) bool {
+	mayLoseData := func(observed *census.Census, o int) bool {
 		result, err := session.RestartChecker(observed.NodeStates).Check(ctx, restartcheck.DataCheck,
 			restartcheck.Restart{Ordinal: o, Revision: observed.NodeStates.ByOrdinal[o].TemplateRevision})
 		return err != nil || result.Verdict != restartcheck.OK
 	}
-	return &pacer{Batcher: plan.Batcher{AtOnce: atOnce, MayLoseData: dataUnknown}, session: session, specEdits: map[int]string{}}
+	return &pacer{Batcher: plan.Batcher{AtOnce: atOnce, MayLoseData: mayLoseData}, session: session, specEdits: map[int]string{}}
 }
 
 // setTrial sets how long a node's new pod must stay ready. The first node with a new template gets the longest trial.
-// Followers (non-validator nodes) have their own templates, so the first follower of each StatefulSet gets the longest
-// trial too.
+// Followers (non-validator nodes) have their own pod templates, so the first follower of each StatefulSet gets the
+// longest trial too.
 func (p *pacer) setTrial(ctx context.Context, observed *census.Census, validator census.Validator, record *v1alpha1.Transition) error {
 	nodeStates, ordinal := observed.NodeStates, validator.Ordinal
 	isFirstTrial := !p.TemplateVerified

@@ -98,9 +98,9 @@ func Plan(ctx context.Context, session *step.Session, opts planning.Options, req
 	return planning.PrintAndRecord(ctx, session, rollPlan)
 }
 
-// earlierRoll returns the recorded roll that this run may continue, or nil. A repair that runs inside the watcher (the
-// Deployment that reconciles continuously) is planned from the observed state. It therefore ignores the recorded roll,
-// unless it was started to resume that roll.
+// earlierRoll returns the recorded roll that this run may continue, or nil. The watcher is the Deployment that
+// reconciles continuously, and it can run a repair in its own process. Such a repair gets nil, because it is planned
+// from the observed state alone. The exception is a repair that was started to resume the recorded roll.
 func earlierRoll(session *step.Session, recorded plan.Plan) *plan.RollingRestart {
 	if session.IsRepairInWatcher() && !session.Common.Resume {
 		return nil

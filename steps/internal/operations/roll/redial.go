@@ -43,14 +43,19 @@ func (r *roller) redial(ctx context.Context, batch map[int]*v1alpha1.Transition)
 // redials.
 const maxFailedRolls = 3
 
-// maxRedials returns how often this run may redial one validator. A repair by the periodic reconciliation gets no
-// redials after maxFailedRolls failures, because they evidently do not help: if the node's settings name no other peer,
-// each redial only makes the validator miss more blocks. The exception is a roll that removes a halt height, because
-// the nodes would otherwise stop at that height.
+// maxRedials returns how often this run may redial one validator.
+//
+// A repair by the periodic reconciliation gets no redials after maxFailedRolls failures, because the redials evidently
+// do not help. For example, the node's settings may name only one peer. Each redial then only makes the validator miss
+// more blocks.
+//
+// A roll that removes a halt height always gets its redials, because every node that keeps the setting will stop at
+// that height.
 func (r *roller) maxRedials(snapshot *census.Census) int {
 	failed := r.Resumptions
 	for i, op := range network.OperationsNewestFirst(r.session.Network) {
-		// Look at twice as many operations, because each failed roll may be followed by a run that only verifies its last redial.
+		// The history may have two entries for each failed roll: the roll itself, and a later run that only verified
+		// the roll's last redial. So look at twice as many entries.
 		if op.Type != operation.Roll || i > 2*maxFailedRolls {
 			break
 		}

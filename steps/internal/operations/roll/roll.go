@@ -217,8 +217,9 @@ func (w *batchWait) poll(ctx context.Context, monitor *step.BlockMonitor) (_ ste
 	}
 	remaining := w.nodesToRestart(snapshot)
 	w.chainHalted = snapshot.IsHalted() || monitor.IsHaltSuspected()
-	// A restart needs evidence that the chain runs, because the recent signatures are stale otherwise. An idle chain
-	// produces blocks only for transactions, so it cannot give that evidence.
+	// A restart is allowed only if the latest blocks show that enough other validators sign. If the chain has just
+	// halted, those blocks are out of date. So first require evidence that the chain still advances. An idle chain is
+	// exempt, because it produces blocks only for transactions.
 	chainAdvances := w.justSawBlocks || snapshot.Height > w.startHeight ||
 		monitor.IsIdle() || guardswitch.DisabledByTest("restart-quorum")
 	removesHaltHeight := func() bool {
@@ -248,8 +249,8 @@ func (w *batchWait) poll(ctx context.Context, monitor *step.BlockMonitor) (_ ste
 	return w.setBatch(ctx, monitor, snapshot, chosen, refusal)
 }
 
-// nodesToRestart returns the nodes that the roll has yet to restart. Pods that have become outdated since the plan come
-// last, so that they cannot keep the template from the planned nodes.
+// nodesToRestart returns the nodes that the roll has yet to restart. A pod outside the plan may have lost the new pod
+// template since, for example by an eviction. Such pods come last, so that they cannot hold up the planned restarts.
 func (r *roller) nodesToRestart(snapshot *census.Census) roster.Ordinals {
 	r.newlyOutdated = nil
 	if remaining := r.RemainingNodes(snapshot).Union(r.stoppedSigning(snapshot)); len(remaining) > 0 {
@@ -380,7 +381,8 @@ func (r *roller) planTransitions(
 			return nil, fault.New(fault.Refused,
 				"%s was recreated without the current pod template %d times: %s resets the StatefulSet's update strategy",
 				snapshot.DisplayName(validator.Ordinal), maxRestarts, snapshot.NodeStates.ByOrdinal[validator.Ordinal].DescribeOtherWriter()).
-				WithAdvice("set this in its manifest: updateStrategy: {type: RollingUpdate, rollingUpdate: {partition: 1000}}; if a GitOps tool self-heals, %s; then run: %s",
+				WithAdvice(
+					"set this in its manifest: updateStrategy: {type: RollingUpdate, rollingUpdate: {partition: 1000}}; if a GitOps tool self-heals, %s; then run: %s",
 					hazard.SelfHealAdvice, remedy.Roll())
 		}
 		getsTemplate := r.DeploysTemplate && r.Ordinals.Union(r.newlyOutdated).Has(validator.Ordinal)

@@ -58,9 +58,11 @@ func (r *roller) requireNoneJailed(snapshot *census.Census) error {
 	return nil
 }
 
-// firstNotSigning returns the name of a desired validator that is in the consensus set and is not signing, or of a
-// restarted node that does not vote while its validator signs through another node. It returns "" if there is none. A
-// roll of only followers (non-validator nodes) ignores the validators that it has never seen sign.
+// firstNotSigning returns the name of the first node of either kind below, or "" if there is none:
+//   - A desired validator that is in the consensus set, and is not signing. If the roll restarts only followers
+//     (non-validator nodes), the validator counts only if this run has seen it sign before.
+//   - A node that this run has restarted and that does not vote, although its validator still signs through another
+//     node.
 func (r *roller) firstNotSigning(snapshot *census.Census) string {
 	onlyFollowers := len(r.Ordinals) > 0 && roster.IsFollower(r.Ordinals[0])
 	for _, validator := range snapshot.AllNodes() {
@@ -79,8 +81,12 @@ func (r *roller) firstNotSigning(snapshot *census.Census) string {
 const resumeBlocks = 5
 
 // findRecentlyDisconnected returns a chosen validator that may have stopped signing only because the previous restart
-// disconnected it, or nil. The roll must wait until that validator signs again. Otherwise the validator would count as
-// already down. Its restart would then lack the deadline at which a failing pod is rolled back to avoid a jailing.
+// disconnected it, or nil.
+//
+// Suppose that validator-1 was the only peer of validator-2, and has just restarted. validator-2 misses a few blocks
+// until it has reconnected. If the roll restarted validator-2 in that moment, it would take it for a validator that was
+// down anyway. The restart of such a validator gets no deadline for a rollback, so a failing new pod could get
+// validator-2 jailed. The roll therefore waits until validator-2 signs again.
 func (w *batchWait) findRecentlyDisconnected(snapshot *census.Census, chosen []census.Validator) *census.Validator {
 	if !w.justSawBlocks || w.chainHalted || snapshot.Height >= w.startHeight+resumeBlocks {
 		return nil

@@ -57,8 +57,11 @@ func (rot *rotation) changeOnChain(ctx context.Context, ordinal int, timeout ste
 }
 
 // recordRotated records in the status that the chain has the new key. It also recomputes the height at which the
-// validator would be jailed for downtime. The earlier value is too low if the run has waited since, because the
-// validator misses blocks only from the key change on.
+// validator would be jailed for downtime.
+//
+// That height was first computed when the rotation was recorded, as if the validator missed every block from then on.
+// But the validator keeps signing until the chain switches to the new key. If the run has waited 50 blocks for that
+// switch, the first value is 50 blocks too low.
 func (rot *rotation) recordRotated(ctx context.Context, ordinal int) error {
 	pending := rot.PendingTransition(ordinal)
 	if pending.JailHeight > 0 {
@@ -135,12 +138,12 @@ func (rot *rotation) sendOrAbandon(ctx context.Context, ordinal int) (chain.Rece
 	secretChanged := key != pending.ToKey || usesRemoteSigner != pending.RemoteSigner
 	// If this run only finishes an earlier run's rotation, no user is present to sign a transaction offline or to swap
 	// the remote signers.
-	needsAbsentUser := rot.ResumesEarlierRun && (pending.RemoteSigner || rot.session.Network.Spec.Keys.Offline)
-	if !canRotate || secretChanged || needsAbsentUser {
+	needsUserButUnattended := rot.ResumesEarlierRun && (pending.RemoteSigner || rot.session.Network.Spec.Keys.Offline)
+	if !canRotate || secretChanged || needsUserButUnattended {
 		return chain.Receipt{}, rot.abandon(ctx, ordinal)
 	}
-	// Wait until the chain would keep its quorum without this validator. That check is pointless once the validator has
-	// stopped signing with the old key.
+	// The key change takes the validator down until its pod has restarted. So first wait until the chain would keep its
+	// quorum without this validator. That wait is pointless if the old key has already stopped signing.
 	oldKeyIsUnused := func(ctx context.Context) bool {
 		return rot.chainHasNewKey(ctx, ordinal) || rot.runsNewKey(ctx, ordinal)
 	}
@@ -186,9 +189,11 @@ func sendRotationTx(ctx context.Context, s *step.Session, ordinal int) (chain.Re
 	return receipt, err
 }
 
-// abandon removes the pending rotation from the status, unless the chain turns out to have the new key, because an
-// interrupted run has already sent the transaction. While the outcome of such a transaction is unknown, the rotation
-// stays, and is marked as stalled (needing the user's attention).
+// abandon gives up a pending rotation if that is still possible. An interrupted run may already have sent the rotation
+// transaction, so there are three outcomes:
+//   - The chain still has the old key. The rotation is removed from the status.
+//   - The chain has the new key. The rotation stays in the status, and the result is nil.
+//   - The transaction's outcome is unknown. The rotation stays, and the error marks it as needing the user's attention.
 func (rot *rotation) abandon(ctx context.Context, ordinal int) error {
 	if err := staking.AwaitTx(ctx, rot.session, ordinal); err != nil {
 		return err

@@ -35,9 +35,9 @@ func Run(ctx context.Context, s *step.Session, timeouts readiness.Timeouts, last
 	}
 	ordinal := recorded.SubjectOrdinal(s.Layout)
 	rot := &rotation{Runner: restart.New(s, timeouts), session: s}
-	// With offline signing, the first run only prepares the transaction, and ends with an error that asks for the
-	// signature. No rotation is recorded yet, because the validator keeps its old key until the user supplies the
-	// signed transaction.
+	// With offline signing, the user signs the transaction outside the cluster. The first run only prepares the
+	// transaction, and ends with an error that asks for the signature. No rotation is recorded yet, because the
+	// validator keeps its old key until the user supplies the signed transaction.
 	if s.Network.Spec.Keys.Offline && s.Common.SignedTx.Validator == "" && network.TransitionOf(s.Network, ordinal) == nil {
 		if _, err := sendRotationTx(ctx, s, ordinal); err != nil {
 			return step.Result{}, err

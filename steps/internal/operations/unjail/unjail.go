@@ -70,7 +70,8 @@ func Validator(ctx context.Context, s *step.Session, ordinal int, limits Limits)
 // wait for. observed is a snapshot of the pods and the chain.
 func pickIfJailed(observed *census.Census, ordinal int) staking.BatchChoice {
 	validator := observed.Get(ordinal)
-	// A node that fell behind before the jailing still reports its validator as bonded. Such a validator is selected
+	// Suppose that the validator's node fell behind before the jailing. The node has not seen the jailing, and still
+	// reports the validator as bonded, although the validator has left the consensus set. Such a validator is selected
 	// too, so that the run waits until the node has synced.
 	synced, _ := observed.IsSynced(validator)
 	possiblyJailed := validator.StakingRecord.Status == chain.Bonded && validator.SetEntry == nil && !synced
@@ -99,7 +100,7 @@ func verifySigning(
 ) (evidence string, err error) {
 	requiredStreak, displayName := census.RequiredSignedBlocks(s.Network), s.Layout.DisplayName(ordinal)
 	var initialHeight int64
-	sample := &census.Trial{CountAboveHeight: aboveHeight} // collects the share of blocks that the validator signs
+	sample := &census.Trial{CountAboveHeight: aboveHeight} // a Trial measures the share of blocks that the validator signs
 	description := "signatures of " + displayName
 	err = s.WaitOnBlocks(ctx, description, timeout, 2*time.Second, func(ctx context.Context, monitor *step.BlockMonitor) (step.PollResult, error) {
 		observed, err := s.TakeCensus(ctx,

@@ -46,8 +46,9 @@ func confirmApplied(ctx context.Context, session *step.Session, snapshot *census
 	return fault.New(fault.TimedOut, "the chain has passed height %d, but %w upgrade %q", record.Height, errNotApplied, record.Name)
 }
 
-// blockPredatesNodes reports whether the block at a height was made before the first of the synced nodes' current
-// processes started. If so, the current processes cannot have produced that block as part of a different chain history.
+// blockPredatesNodes reports whether the block at a height is older than the running process of every synced node.
+// Nodes that lose their data and start a different chain history produce all its blocks after their restart. So an
+// older block shows that the nodes still have the original history.
 func blockPredatesNodes(ctx context.Context, session *step.Session, snapshot *census.Census, endpoint chain.Endpoint, height int64) (bool, error) {
 	hashReporter, ok := session.Adapter.(chain.BlockHashReporter)
 	if !ok {

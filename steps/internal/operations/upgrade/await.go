@@ -38,7 +38,7 @@ type nextAction struct {
 	haltedNodes           roster.Ordinals // nodes that have halted, and whose pods are replaced to get the new binary
 	prematureNodes        roster.Ordinals // nodes that got the new binary below the height, and get the previous binary again
 	nodesAboveHeight      roster.Ordinals // nodes that are above the height
-	nodesAwaitingHandover roster.Ordinals // nodes that cannot sync until a handover (a move of their key to another signer) is resumed
+	nodesAwaitingHandover roster.Ordinals // nodes that cannot sync until the move of their key to another signer (a handover) is resumed
 	clusterReturned       bool            // a Kubernetes cluster that was unreachable responds again
 	heightMoved           bool            // the chain has moved the upgrade's height, which changes the timeout
 
@@ -95,9 +95,9 @@ func (run *upgradeRun) awaitNextAction(ctx context.Context) (nextAction, error) 
 			wait.podActions = effects
 			return wait.poll(ctx, monitor)
 		})
-	// If the wait times out while some upgraded validators sign, end the upgrade with those validators. Failing instead
-	// would cause a loop: all nodes would be marked as needing a user, the next reconciliation would see that they
-	// work, and it would start the same wait again.
+	// If the wait times out while some upgraded validators sign, end the upgrade with those validators. A failure would
+	// cause a loop. It would mark all nodes as needing a user. The next periodic reconciliation would see that the
+	// nodes work, and would start another run, whose wait would time out in the same way.
 	if step.IsWaitTimeout(err, waitingFor) && ctx.Err() == nil && wait.areUpgradedValidatorsSigning() {
 		wait.lastCountedAction.done = true
 		return wait.lastCountedAction, nil
@@ -117,12 +117,13 @@ func (w *actionWaiter) poll(ctx context.Context, monitor *step.BlockMonitor) (_ 
 	if observed.NodeStates.HasUnobservedChange() {
 		return step.Waiting("the StatefulSet controller"), nil
 	}
-	// A follower that reports another chain is dropped for the rest of the run. Otherwise it would be included again as
-	// soon as it stops responding.
+	// Drop a follower for the rest of the run if it reports another chain. Only a response reveals the wrong chain, so
+	// a later poll that gets no response would take the follower for a node to upgrade.
 	w.candidateNodes = slices.DeleteFunc(w.candidateNodes, observed.isOnOtherChain)
 	w.podActions.StartDelayedPodsOf, w.targetNodes = observed.NodeStates, observed.includedNodes(w.candidateNodes, w.record.Image)
 	reachableAgain, _ := splitDeferredNodes(w.record, observed.NodeStates)
-	w.next, w.unreachableClusterNodes = nextAction{nodeStates: observed.NodeStates, clusterReturned: len(reachableAgain) > 0}, observed.NodeStates.UnreadableNodes()
+	w.next = nextAction{nodeStates: observed.NodeStates, clusterReturned: len(reachableAgain) > 0}
+	w.unreachableClusterNodes = observed.NodeStates.UnreadableNodes()
 	w.getsNoBlocks = monitor.IsHaltSuspected() || observed.Head == 0 || observed.FromExternalNode
 	// Remember which nodes already work above the height, so that their pods are not replaced again.
 	w.syncedNodes = slices.DeleteFunc(slices.Clone(w.targetNodes), func(o int) bool {
@@ -243,8 +244,9 @@ func (w *actionWaiter) reloadImage(ctx context.Context) (changed bool, err error
 		return false, nil
 	}
 	w.record.Image, w.retryRequested = entry.Image, w.started
-	// The corrected image may be the one from before the upgrade, as with --unsafe-skip-upgrades. It must then no
-	// longer count as an outdated image.
+	// The user may have gone back to the image from before the upgrade, in order to skip the upgrade with
+	// --unsafe-skip-upgrades. Remove that image from PreviousImages, which lists the images that pods must no longer
+	// run.
 	w.record.PreviousImages = slices.DeleteFunc(w.record.PreviousImages, func(image string) bool {
 		return image == entry.Image || entry.Image == ""
 	})
@@ -359,8 +361,9 @@ func (w *actionWaiter) hasYetToHalt(ctx context.Context, observed *Observation, 
 }
 
 // shouldReplaceAgain reports whether an upgraded pod that cannot sign is replaced once more. That happens only when a
-// user has repeated the command or corrected the image, and so may have fixed the cause. Without a new pod, the kubelet
-// would back off for minutes, and the node would never reload its key.
+// user has repeated the command or corrected the image, and so may have fixed the cause. The fix needs a new pod to
+// take effect: the kubelet waits for minutes before it restarts a crashing container, and a running node never reloads
+// its key.
 func (w *actionWaiter) shouldReplaceAgain(ctx context.Context, observed *Observation, ordinal int) bool {
 	state := observed.NodeStates.ByOrdinal[ordinal]
 	upgraded := w.retryRequested && w.hasUpgradeTransition(ordinal) && w.hasTargetTemplate(state)

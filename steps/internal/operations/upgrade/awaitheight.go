@@ -56,8 +56,8 @@ func AwaitHeight(ctx context.Context, session *step.Session, target Target) (ste
 		if err := session.ReadNetwork(ctx); err != nil {
 			return step.PollResult{}, err
 		}
-		// Add the entry at the first poll. Later, add it only if it is missing, as after a tool has replaced the
-		// ValidatorNetwork, so that a user's edits of the entry are kept.
+		// The first poll writes the entry. Later polls leave an existing entry alone, because a user may have edited
+		// it. They only restore a missing entry, for example after a tool has replaced the ValidatorNetwork.
 		if entry.Name != "" && (!entryAdded || network.UpgradeEntry(session.Network, entry.Name) == nil) {
 			if session.Network, err = session.Store.SetUpgradeEntry(ctx, entry); err != nil {
 				return step.PollResult{}, err
@@ -157,8 +157,8 @@ func recheckFeasible(ctx context.Context, session *step.Session, upgrading plan.
 	upgrading.Upgrade = next.Upgrade
 	haltHeightMissing, checkErr := CheckFeasible(ctx, session, &upgrading)
 	reason, message, err := UnpreparedReason(upgrading.Name, upgrading.Height, checkErr)
-	// This step must not clear a reminder about Cosmovisor or a failed image test. Only the reconciliation checks
-	// those.
+	// The condition may hold a reminder about Cosmovisor, or report a failed image test. Only the reconciliation checks
+	// those two things, so this step must not clear such a condition.
 	mayClearCondition := !hasCosmovisorReminder(session.Network) && imageFailureMessage(session.Network).IsEmpty()
 	if err == nil && (reason != "" || mayClearCondition) {
 		// This step does not query the proposals, so treat them as unknown. That keeps an existing warning about a

@@ -87,9 +87,10 @@ func BaseRevisions(
 	return bases, unreadableErr
 }
 
-// baseRevisionsForUpgrade is BaseRevisions without the proven templates that a node already runs. Such a template is not
-// untested, and the previous revision may be unable to open that node's data. A recovery makes no such exception,
-// because the template may have caused its halt.
+// baseRevisionsForUpgrade is BaseRevisions with one exception: a pod template is not reverted if an unfinished rolling
+// restart has already given it to a working node, and a validator has signed with it. Such a template has been tested,
+// and the previous revision may be unable to open that node's data. A recovery makes no such exception, because the
+// template may have caused the halt that it repairs.
 func baseRevisionsForUpgrade(
 	ctx context.Context, session *step.Session, states *workload.NodeStates, ordinals roster.Ordinals, image string, phase Phase,
 ) (map[string]string, error) {
@@ -103,10 +104,12 @@ func baseRevisionsForUpgrade(
 	return bases, err
 }
 
-// bothRevisionsPanic reports whether revision cannot be rolled back, and fails in the same way as the revision
-// previous: a node with revision has exited with a panic, and a node with previous has logged the same panic. The newer
-// revision is then not the cause of the halt. For the second node the log is searched, because a node whose consensus
-// has failed keeps running.
+// bothRevisionsPanic reports whether a new revision is evidently not the cause of the halt, and must be kept. It
+// requires all of the following:
+//   - The new revision cannot be rolled back.
+//   - A node with the new revision has exited with a panic.
+//   - A node with the previous revision has logged the same panic. Its log is searched instead of its exit message,
+//     because a node whose consensus has failed keeps running.
 func bothRevisionsPanic(ctx context.Context, session *step.Session, states *workload.NodeStates, revision, previous string) bool {
 	var panicValue string
 	for _, ordinal := range states.ExpectedNodes() {
@@ -151,9 +154,10 @@ func estimateHaltTime(ctx context.Context, session *step.Session, states *worklo
 		ordinal := slices.MaxFunc(slices.Sorted(maps.Keys(nodes)), func(a, b int) int { return nodes[a].BlockTime.Compare(nodes[b].BlockTime) })
 		haltTime = nodes[ordinal].BlockTime.Add(chain.QueryBlockInterval(ctx, session.Adapter, census.Endpoint(session.Network, ordinal),
 			nodes[ordinal].Height))
-		// The second time comes from the pods' Ready conditions. It is less reliable, because a pod that was replaced
-		// during the halt no longer shows when its chain node failed. Use it only if the unresponsive nodes explain the
-		// halt, and the responding nodes do not.
+		// The time at which a third of the power had failed comes from the pods' Ready conditions. It is less reliable
+		// than the block time, because a pod that was replaced during the halt no longer shows when its chain node
+		// failed. So use it only if the unresponsive nodes have a third of the power, and the chain would have a quorum
+		// without the responding nodes.
 		if !plan.HaveThirdOfPower(session.Network, unresponsive, nodesWithPod) || lacksQuorumWithout(ctx, session, nodes, ordinal) {
 			return haltTime
 		}

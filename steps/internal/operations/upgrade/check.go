@@ -108,13 +108,13 @@ func checkDue(
 		declaredForCosmovisor := reason == v1alpha1.ReasonCosmovisor && network.UpgradeEntry(session.Network, planned.Name) != nil
 		prepared = reason == "" || reason == ReasonCosmovisorUnconfirmed || declaredForCosmovisor
 		// Once the chain has halted, a failed check must not keep the upgrade from starting.
-		haltedDespiteRefusal := reason == ReasonPreflightFailed && timeLeft == 0
-		result.IsDue = timeLeft <= reconcileLeadTime && (prepared || haltedDespiteRefusal)
+		refusedButHeightReached := reason == ReasonPreflightFailed && timeLeft == 0
+		result.IsDue = timeLeft <= reconcileLeadTime && (prepared || refusedButHeightReached)
 	}
 	if snapshot == nil {
 		return reason, message, nil
 	}
-	session.ReadIgnoredHaltHeights(ctx, snapshot) // this stores its result in snapshot, which the caller's later checks need too
+	session.ReadIgnoredHaltHeights(ctx, snapshot) // stores in snapshot which nodes ignore their halt height; the caller needs that too
 	// Check the next halt height even if the chain plans another upgrade first, because the rolling restart that sets
 	// the halt height may have to start now.
 	switch plan.NextHaltHeight(session.Network, snapshot.Height) {

@@ -77,8 +77,11 @@ func (run *upgradeRun) finish(ctx context.Context, last nextAction) (deployResul
 		fault.WithSubject(timeoutErr, fault.Subject{Validators: run.session.Layout.Names(last.unverifiedNodes)}))
 }
 
-// optionalNodeAdvice returns the advice for the first unverified node, if the upgrade requires none of them. A node that
-// awaits a key from another network needs the same repair as a required node if its pod fails although its Secret is right.
+// optionalNodeAdvice returns the advice for the first unverified node, if the upgrade requires none of them.
+//
+// A node is not required while it waits for its validator's key to be moved here from another ValidatorNetwork on the
+// same chain. But the node must work by the time the key arrives. So if its new pod fails although its Secret passes
+// the checks, it gets the same advice as a required node.
 func (run *upgradeRun) optionalNodeAdvice(ctx context.Context, last nextAction) remedy.Advice {
 	ordinal := last.unverifiedNodes[0]
 	if run.hasUpgradeTransition(ordinal) && gate.AwaitsIncomingKey(run.session, ordinal) {
@@ -136,8 +139,9 @@ func (run *upgradeRun) stallableNodes(ordinals roster.Ordinals) roster.Ordinals 
 	return slices.DeleteFunc(slices.Clone(ordinals), func(o int) bool { return !run.hasUpgradeTransition(o) || run.unreachableClusterNodes.Has(o) })
 }
 
-// handleFailure adds advice to the error of an upgrade that has timed out, and reports that its transitions need a user.
-// Otherwise reconcile would take the network's lock again, and repeat the same long wait.
+// handleFailure adds advice to the error of an upgrade that has timed out, and marks its transitions as stalled.
+// Reconcile continues every transition that is not stalled. Without the mark, it would take the network's lock again,
+// and repeat the same long wait.
 func (run *upgradeRun) handleFailure(ctx context.Context, cause error) error {
 	if !fault.HasCode(cause, fault.TimedOut) || ctx.Err() != nil {
 		return cause
@@ -185,16 +189,18 @@ func (run *upgradeRun) hasHaltedAfterUpgrade() bool {
 	return snapshot != nil && snapshot.IsHalted() && run.highestBlock > run.record.Height+census.CommitWindow
 }
 
-// markAppliedIfPassed marks the newest started upgrade as applied if the chain has passed its height. A later halt has
-// another cause and needs the recover command, which refuses to run while an upgrade is not applied.
+// markAppliedIfPassed marks the newest started upgrade as applied if the chain has passed its height. Suppose that the
+// chain halts again later, for another cause. The user then needs the recover command, and that command refuses to run
+// while an upgrade lacks this mark.
 func (run *upgradeRun) markAppliedIfPassed(ctx context.Context) error {
 	if snapshot := run.runner.LastCensus; snapshot != nil && len(snapshot.SyncedNodes()) > 0 {
 		run.highestBlock = max(run.highestBlock, snapshot.Height)
 	}
 	started := run.session.Network.Status.Upgrades
 	margin := int64(census.CommitWindow)
-	// If this run's own upgrade has not started, the newest record belongs to an earlier upgrade. No other run would
-	// mark that upgrade, so a smaller margin of blocks is enough.
+	// The chain must be some blocks above the upgrade's height. If this run's own upgrade has not started, the newest
+	// record belongs to an earlier upgrade. This is the last chance to mark that earlier upgrade, so one block is
+	// enough.
 	if !run.started {
 		margin = 1
 	}
@@ -213,7 +219,8 @@ func (run *upgradeRun) markAppliedIfPassed(ctx context.Context) error {
 }
 
 // isRequired reports whether the upgrade fails unless this node is verified. A validator whose key has moved to another
-// network is not required. A follower (a non-validator node) is required once the upgrade has replaced its pod.
+// ValidatorNetwork is not required. A follower (a non-validator node) is required once the upgrade has replaced its
+// pod.
 func (run *upgradeRun) isRequired(ordinal int) bool {
 	if roster.IsFollower(ordinal) {
 		return run.hasUpgradeTransition(ordinal)

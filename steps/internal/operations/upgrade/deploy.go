@@ -66,7 +66,8 @@ func deploy(
 		run.record, run.started, run.onlyLateNodesRemain = *record.DeepCopy(), true, record.Applied && !requestedByUser
 	}
 	// An earlier run may have marked nodes as "stalled", which means that they need a user. Clear those marks if a user
-	// has repeated the command, because a stalled node would not be restarted if it loses its peers.
+	// has repeated the command. This run may have to restart a node that loses its peers, and it never restarts a
+	// stalled node for that purpose.
 	stalled := slices.DeleteFunc(run.stallableNodes(run.targetNodes), func(o int) bool { return runner.PendingTransition(o).Stalled == "" })
 	if run.retryRequested && len(stalled) > 0 {
 		if err := runner.EditTransitions(ctx, stalled, func(pendingWork *v1alpha1.Transition) { pendingWork.Stalled = "" }); err != nil {
@@ -107,10 +108,10 @@ type upgradeRun struct {
 
 	record              v1alpha1.UpgradeStatus
 	started             bool // status.upgrades has the record
-	onlyLateNodesRemain bool // an automatic run for an applied upgrade, which only upgrades the nodes that halted late
-	// retryRequested is true if a user has started the run, or has corrected the image during it, until the run next
-	// calls applyAction. While it is true, an unverified pod that was already replaced is replaced again if its
-	// template has changed, or if it keeps failing.
+	onlyLateNodesRemain bool // the upgrade is already applied, and this automatic run only upgrades the nodes that halted late
+	// retryRequested becomes true when a user starts the run, or corrects the image during the run. The next call of
+	// applyAction resets it. While it is true, a pod that was already replaced but is not verified gets another chance:
+	// it is replaced again if its pod template has changed, or if it keeps failing.
 	retryRequested    bool
 	highestBlock      int64                      // the highest block seen
 	deadline          time.Time                  // when the wait for the replaced pods times out
@@ -149,13 +150,14 @@ func (run *upgradeRun) hasUpgradeTransition(ordinal int) bool {
 }
 
 // awaitsVerification reports whether a node has reached the height, and has not signed or synced with the new binary
-// yet. A node with an unfinished key change or resync has no upgrade transition, because it keeps its existing
-// transition.
+// yet. An upgrade transition normally shows that. But a node has only one transition, and a node with an unfinished key
+// change or resync keeps the one that it has. Such a node counts if the upgrade is in progress, and its pod no longer
+// has the previous binary.
 func (run *upgradeRun) awaitsVerification(ordinal int, state workload.NodeState) bool {
-	survivesUpgrade := transition.TraitsOf(network.TransitionOf(run.session.Network, ordinal)).KeepsRevision()
+	keepsOwnTransition := transition.TraitsOf(network.TransitionOf(run.session.Network, ordinal)).KeepsRevision()
 	inProgress := run.started && !run.record.Applied
 	return run.hasUpgradeTransition(ordinal) ||
-		survivesUpgrade && inProgress && rollout.UpgradeThatOutdatesPod(run.session.Network, state) == nil
+		keepsOwnTransition && inProgress && rollout.UpgradeThatOutdatesPod(run.session.Network, state) == nil
 }
 
 // isStoppedForResync reports whether an interrupted resync has scaled a validator's StatefulSet to zero.
@@ -194,8 +196,9 @@ func (run *upgradeRun) needsNewBinary(ordinal int, state workload.NodeState) boo
 }
 
 // recordPreviousRevisions records the revisions and images that have the previous binary, and so must not run above the
-// height. It skips a node that runs Cosmovisor, or whose pod has a revision with which some node has already passed the
-// height.
+// height. It skips two kinds of nodes, whose revisions can run above the height:
+//   - A node that runs Cosmovisor.
+//   - A node whose pod has the same revision as a node that has already passed the height.
 func (run *upgradeRun) recordPreviousRevisions(next nextAction, nodes roster.Ordinals) {
 	add := func(list *[]string, item string) {
 		if item != "" && !slices.Contains(*list, item) {
@@ -262,11 +265,13 @@ func (run *upgradeRun) recordStart(ctx context.Context, next nextAction) error {
 }
 
 // needsUpgradeTransition reports whether a halted node gets an upgrade transition. That transition supersedes an
-// unfinished restart, but not an unfinished key change or resync. A leftover validator node gets no transition either:
-// a node that has its own StatefulSet, is not desired, and is not listed in status.roster, where transitions are stored.
+// unfinished restart, but not an unfinished key change or resync.
+//
+// A validator's transition is stored in its entry of status.roster. A leftover node therefore gets no transition: a
+// validator's node that has its own StatefulSet, is no longer desired, and has no such entry.
 func needsUpgradeTransition(session *step.Session, vnet *v1alpha1.ValidatorNetwork, states *workload.NodeStates, ordinal int) bool {
-	survivesUpgrade := transition.TraitsOf(network.TransitionOf(vnet, ordinal)).KeepsRevision()
-	if survivesUpgrade {
+	keepsOwnTransition := transition.TraitsOf(network.TransitionOf(vnet, ordinal)).KeepsRevision()
+	if keepsOwnTransition {
 		return false
 	}
 	return states.SharedStatefulSet != nil || roster.IsFollower(ordinal) ||

@@ -93,8 +93,8 @@ func HazardWarnings(report hazard.Report) (warnings []remedy.Advice) {
 		warnings = append(warnings, remedy.New("%s; %s", finding.Message, finding.Advice))
 	}
 	for _, finding := range report.Unchecked {
-		// Of the checks that were skipped, only this one deserves a warning. The others are always skipped, because an
-		// operation's ServiceAccount lacks the permissions.
+		// Of the skipped checks, only DoubleSignCheck deserves a warning. The others are skipped in every run, because
+		// an operation's ServiceAccount lacks the permissions for them.
 		if finding.Kind == hazard.DoubleSignCheck {
 			warnings = append(warnings, remedy.New("%s; check it with: %s", finding.Message, remedy.Doctor()))
 		}

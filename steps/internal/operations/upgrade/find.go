@@ -109,8 +109,9 @@ func selectUpgrade(ctx context.Context, session *step.Session, observed *Observa
 		return next, err
 	}
 	if entry := network.UpgradeEntry(vnet, observed.Planned.Name); entry != nil && (session.LockHold != nil || entry.HaltHeight == candidates.Height) {
-		// Accept any height. AwaitHeight has checked the expected height, and since then the plan may have moved, or
-		// the nodes may have halted late.
+		// Drop the requirement that the upgrade is at the requested height. AwaitHeight has already checked that
+		// height, and the actual height may differ by now: the chain may have moved its plan, or the nodes may have
+		// stopped one block after their halt height, as some Cosmos SDK releases do.
 		candidates.Height = 0
 	}
 	if len(vnet.Status.Upgrades) > 0 {
@@ -128,14 +129,15 @@ func selectUpgrade(ctx context.Context, session *step.Session, observed *Observa
 func (u *Upcoming) considerStarted(session *step.Session, observed *Observation, target Target, candidates *plan.UpgradeSelection) {
 	last := session.Network.Status.Upgrades[0]
 	incomplete := IsIncomplete(session.Network, observed.NodeStates)
-	// The reconciliation may have finished the upgrade just before this run, which then only confirms it. If
-	// spec.upgrades has a later entry, however, a run without an image may be meant for that entry.
+	// Suppose that the reconciliation has finished the upgrade just before a user's run gets the lock. That run should
+	// only confirm the finished upgrade. A run that names an image is matched by that image. A run without an image is
+	// matched if an upgrade has just finished, and spec.upgrades has no later entry that the user could mean instead.
 	imageMatches := target.Image == last.Image ||
 		target.Image == "" && hasRecentlyUpgraded(session.Network) && len(rollout.FutureUpgrades(session.Network)) == 0
-	isSpecific := target.Image != "" || session.LockHold != nil
-	targetsLast := imageMatches && isSpecific && !hasFutureEntry(session.Network, target.Image)
-	if incomplete || targetsLast || candidates.Height == last.Height {
-		candidates.Unfinished, u.alreadyStarted = chain.Upgrade{Name: last.Name, Height: last.Height}, incomplete || targetsLast
+	namesImageOrHoldsLock := target.Image != "" || session.LockHold != nil
+	isForLastUpgrade := imageMatches && namesImageOrHoldsLock && !hasFutureEntry(session.Network, target.Image)
+	if incomplete || isForLastUpgrade || candidates.Height == last.Height {
+		candidates.Unfinished, u.alreadyStarted = chain.Upgrade{Name: last.Name, Height: last.Height}, incomplete || isForLastUpgrade
 	}
 	plannedIsDue := network.UpgradeEntry(session.Network, observed.Planned.Name) != nil &&
 		TimeUntilHeight(observed.Planned.Height, observed.Head, u.Interval) <= ImminentWithin
@@ -293,8 +295,10 @@ func planWarnings(
 }
 
 // lockTTLSeconds returns a TTL for the network's lock that expires before any validator would be jailed, or 0 if no
-// such TTL applies. If the run dies between two pod deletions, the chain may resume without the remaining validators.
-// They then miss blocks until the lock has expired, and another run has taken over.
+// such TTL applies.
+//
+// Suppose that the run dies after it has replaced three of four pods. The chain resumes, and the fourth validator
+// misses blocks. Another run can replace the fourth pod only after the lock has expired.
 func lockTTLSeconds(ctx context.Context, session *step.Session, snapshot *census.Census, scope roster.Ordinals) (seconds int32) {
 	if session.LockHold == nil || snapshot.BlockInterval <= 0 {
 		return 0

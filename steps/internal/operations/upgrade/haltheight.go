@@ -78,9 +78,9 @@ func (h haltHeightPlanSource) lastExecutedBlock(ctx context.Context, endpoint ch
 	return inspection.Height, err
 }
 
-// AppliedUpgrade implements chain.UpgradeHistory. Callers use it only for an upgrade that has not started, and is no
-// longer planned. If that upgrade has a halt height, the previous binary must have passed the height without halting,
-// so AppliedUpgrade returns an error.
+// AppliedUpgrade implements chain.UpgradeHistory. Callers ask only about an upgrade that Rollcall has not started, and
+// that PlannedUpgradeAt no longer returns. For an upgrade with a halt height, that means that the previous binary has
+// passed the height without halting. AppliedUpgrade returns an error for such an upgrade.
 func (h haltHeightPlanSource) AppliedUpgrade(ctx context.Context, endpoint chain.Endpoint, name string) (int64, error) {
 	for _, entry := range h.haltEntries {
 		if entry.Name == name {

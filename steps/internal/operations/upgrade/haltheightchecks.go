@@ -43,9 +43,10 @@ func CheckHaltHeight(ctx context.Context, session *step.Session, snapshot *censu
 	if err == nil && change.Height > 0 && !session.MayPauseChain() {
 		err = plan.RequireNoPause(snapshot, change.PodsToRestart, commandAllowingPause(session.Network, change.Height))
 	}
-	// Before the first node gets the setting, check that the quorum does not depend on a single node to relay its
-	// messages. Skip that check once some nodes have the setting: only the rolling restart itself could then repair the
-	// connections in time, so it must not be refused.
+	// The restarts must not cut the validators off from each other. So before the first node gets the setting, check
+	// that the quorum does not depend on a single node to relay its messages. Skip that check once some nodes have the
+	// setting. At that point the rolling restart must not be refused, because its own restarts are the only way to
+	// repair the connections before the height.
 	hasPod := func(o int) bool { return snapshot.NodeStates.ByOrdinal[o].Pod != nil }
 	mustSet := err == nil && change.Height > 0 && len(change.PodsToRestart) > 0
 	if mustSet && !slices.ContainsFunc(plan.NodesToUpdate(session.Network, snapshot, session.DesiredValidators).Without(change.PodsToRestart), hasPod) {
@@ -169,8 +170,10 @@ func checkTemplate(ctx context.Context, session *step.Session, snapshot *census.
 }
 
 // CheckEnoughPowerHalted returns an error if a third of the voting power ignores an upgrade's halt height, and so
-// executes the block at that height with the previous binary. Neither binary would then have a quorum. If at least one
-// validator has not stopped, the validators whose nodes keep crashing count toward that third too.
+// executes the block at that height with the previous binary. Neither binary would then have a quorum.
+//
+// A validator whose node keeps crashing below the height cannot help the new binary to a quorum either. Its power is
+// added to that third, but only if at least one other validator ignores the halt height.
 func (obs *Observation) CheckEnoughPowerHalted(ctx context.Context, upgrade chain.Upgrade) error {
 	vnet := obs.session.Network
 	entry := network.UpgradeEntry(vnet, upgrade.Name)

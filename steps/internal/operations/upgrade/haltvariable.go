@@ -53,7 +53,8 @@ func RequireHaltHeightConfirmed(vnet *v1alpha1.ValidatorNetwork, states *workloa
 	}
 	return fault.New(fault.Refused, "%s did not confirm halt height %d, and %s", fault.JoinNames(states.Layout.Names(nodes)), height, others).
 		Because("%s", ignored[nodes[0]]).
-		WithAdvice("if the variable's name is wrong, %s; if a flag or a script overrides it, fix that and run: %s; to cancel, %s, and reconcile removes the setting",
+		WithAdvice(
+			"if the variable's name is wrong, %s; if a flag or a script overrides it, fix that and run: %s; to cancel, %s, and reconcile removes the setting",
 			variableAdvice(vnet), remedy.Roll(states.Layout.Names(nodes)...), remedy.RemoveUpgrade.WithText("remove the entry from spec.upgrades"))
 }
 

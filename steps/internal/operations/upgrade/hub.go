@@ -51,8 +51,8 @@ func AddSecondPeerPath(ctx context.Context, session *step.Session, runner *resta
 	return runner.KeepRevisionsOnEviction(ctx)
 }
 
-// findNodeRestartedLast returns the node that an interrupted run may have made a hub, if any. That node's pod was
-// created so long after all other pods that the DNS caches already had their new addresses.
+// findNodeRestartedLast returns the node that an interrupted run may have made a hub, if any. A hub is recognized by
+// its age: its pod was created so long after all other pods that the DNS caches already had those pods' new addresses.
 func findNodeRestartedLast(states *workload.NodeStates) roster.Ordinals {
 	pods := states.Pods()
 	for o, pod := range pods {

@@ -116,8 +116,9 @@ func CheckKeyRestart(ctx context.Context, session *step.Session, snapshot *censu
 	if err != nil {
 		return err
 	}
-	// A node with an obsolete halt height would stop while this validator is down. No other run could remove the
-	// setting in time, because this run holds the lock.
+	// Suppose that another node still has a halt height that must be removed, and that this height is near. That node
+	// would stop while this validator is down for its key change. The removal needs a run of its own, which cannot
+	// start while this run holds the lock. So refuse the key change until the setting is removed.
 	if change := plan.PendingHaltHeight(session.Network, snapshot, session.DesiredValidators); change.IsRemoval() {
 		for _, o := range change.PodsToRestart.Without(roster.Ordinals{ordinal}) {
 			height := workload.HaltHeight(workload.NodeContainer(snapshot.NodeStates.ByOrdinal[o].Pod))

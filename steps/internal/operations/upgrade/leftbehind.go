@@ -52,7 +52,8 @@ func (obs *Observation) followerObstacles(ctx context.Context, image string) map
 			continue
 		}
 		bases := map[string]string{state.TemplateRevision: rollout.NewPlanner(session.Network, obs.NodeStates).BaseForImage(ordinal, image)}
-		err := session.RestartChecker(obs.NodeStates).RequireRestartable(ctx, RestartsToCheck(session, obs.NodeStates, roster.Ordinals{ordinal}, image, bases)...)
+		restarts := RestartsToCheck(session, obs.NodeStates, roster.Ordinals{ordinal}, image, bases)
+		err := session.RestartChecker(obs.NodeStates).RequireRestartable(ctx, restarts...)
 		if err == nil && session.HasRunPermissions() {
 			err = session.Workload.DryRunRestart(ctx, state.Pod)
 		}
@@ -135,9 +136,10 @@ func followersWithoutHaltHeight(session *step.Session, snapshot *census.Census, 
 		})
 }
 
-// recordAddedFollowers handles the followers that a user has added to the network since the upgrade started. If such a
-// follower has halted, its revision is recorded as having the previous binary. The upgrade's record would not match
-// that follower otherwise, because its image may differ from the validators' previous images.
+// recordAddedFollowers handles the followers that a user has added to the network since the upgrade started. The
+// upgrade's record lists the revisions and images that have the previous binary, but only for the nodes that existed at
+// its start. An added follower may have yet another image, and would pass for upgraded. So if it has halted for the
+// upgrade, its revision is added to the list.
 func (run *upgradeRun) recordAddedFollowers(ctx context.Context, observed *Observation) {
 	for _, o := range roster.FollowersAmong(run.targetNodes) {
 		state := observed.NodeStates.ByOrdinal[o]

@@ -45,8 +45,9 @@ type Observation struct {
 	queryErrors map[int]error     // why the nodes that are missing in Nodes did not respond
 }
 
-// Observe returns the current Observation. If one of the network's nodes has halted for an upgrade, the external nodes
-// in spec.chain.witnesses are not consulted. They stop reporting the plan once the other validators have applied it.
+// Observe returns the current Observation. It may consult the external nodes in spec.chain.witnesses, but not if one of
+// the network's own nodes has halted for an upgrade. The rest of the chain may have applied that upgrade already, and
+// an external node would then report no plan, although the halted node still needs the new binary.
 func Observe(ctx context.Context, session *step.Session) (*Observation, error) {
 	observed, err := observeNodes(ctx, session)
 	if err == nil {
@@ -163,9 +164,12 @@ func (obs *Observation) takePlanFromHaltedNodes(ctx context.Context, running []i
 	}
 }
 
-// correctHeightFromExits lowers the planned height by one if the head node has executed the block at the halt height
-// only because it lacks the setting. Such a node looks like a node of Cosmos SDK 0.50.0 to 0.50.9, which halts one
-// block late. If another node has exited at the halt height itself, however, this chain does not halt late.
+// correctHeightFromExits corrects a planned height that is one block too high.
+//
+// Suppose that the halt height is 100, and that the head node has executed block 100. The nodes of Cosmos SDK 0.50.0 to
+// 0.50.9 do that, because they halt one block late, so the planned height has become 101. But the head node may simply
+// lack the halt-height setting. If it does, and another node has exited at height 100, this chain does not halt late.
+// The planned height is then set back to 100.
 func (obs *Observation) correctHeightFromExits(ctx context.Context, running []int) {
 	height := haltHeightOf(obs.session, obs.Planned.Name)
 	if height == 0 || obs.Head != height || obs.Planned.Height != height+1 {
@@ -185,8 +189,9 @@ func (obs *Observation) correctHeightFromExits(ctx context.Context, running []in
 	}
 }
 
-// chooseHeadNode sets Head and HeadEndpoint. Among the nodes at the same height it prefers a node with a halt height,
-// because a node without the setting executes that block, and then reports no plan.
+// chooseHeadNode sets Head and HeadEndpoint. Among the nodes at the same height, it prefers a node that has the
+// halt-height setting. A node without the setting executes the block at the halt height, and then no longer reports the
+// upgrade as planned.
 func (obs *Observation) chooseHeadNode(ctx context.Context, running []int) {
 	chosenHasHaltHeight := false
 	for _, ordinal := range running {
@@ -272,8 +277,8 @@ func (obs *Observation) stopCauseOf(ctx context.Context, ordinal int) stopCause 
 // hasHaltedFor reports whether there is evidence that a chain node needs the binary of an upgrade.
 func (obs *Observation) hasHaltedFor(ctx context.Context, ordinal int, upgrade chain.Upgrade) bool {
 	node, responds := obs.Nodes[ordinal]
-	// The height or a crash alone is no evidence, because a node may be passing through the height, or fail for another
-	// cause. Only this branch, which disables the safety check, accepts them.
+	// Being at the height is no evidence, because a node may be passing through it. A crash is no evidence either,
+	// because it may have another cause. Only a test that disables this safety check accepts these two signs.
 	if guardswitch.DisabledByTest("upgrade-evidence") {
 		return node.Height == upgrade.Height || !responds && workload.StartupProblem(obs.NodeStates.ByOrdinal[ordinal].Pod) != ""
 	}

@@ -32,8 +32,8 @@ func Plan(ctx context.Context, session *step.Session, opts planning.Options, tar
 			return step.Result{}, err
 		}
 	}
-	// Finish the work of interrupted runs, unless the chain has halted for the upgrade. In that case no new block could
-	// verify the work, and the upgrade replaces the pods anyway.
+	// Finish the work of interrupted runs, unless the chain has halted for the upgrade. A halted chain produces no
+	// block that could verify the work, and the upgrade replaces the pods anyway.
 	if upgradePlan.Height != upgradePlan.RollingRestart.Upgrade.Height {
 		if _, err := opts.Finishers.Finish(ctx, session, opts.Timeouts); err != nil {
 			return step.Result{}, err

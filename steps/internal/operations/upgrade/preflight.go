@@ -37,7 +37,9 @@ func preflight(ctx context.Context, session *step.Session, states *workload.Node
 			continue
 		}
 		// This node is scaled to zero. The upgrade changes only its pod template, from which it may start later.
-		subject := precondition.Subject{Session: session, Ordinal: ordinal, Purpose: precondition.Upgrade, Action: precondition.Start, Plan: &precondition.Plan{}}
+		subject := precondition.Subject{
+			Session: session, Ordinal: ordinal, Purpose: precondition.Upgrade, Action: precondition.Start, Plan: &precondition.Plan{},
+		}
 		if err := precondition.CheckAll(ctx, subject); err != nil {
 			return err
 		}
@@ -48,9 +50,12 @@ func preflight(ctx context.Context, session *step.Session, states *workload.Node
 	return workload.DryRunCreateBlockedPods(ctx, session.Clients, states)
 }
 
-// checkStartAllowed returns an error if the safety checks forbid a new pod for a node, for example because its Secret holds
-// the wrong key. Such a node must keep its old pod template too. Otherwise a recreated pod would pass the height with
-// that key.
+// checkStartAllowed returns an error if the safety checks forbid a new pod for a node, for example because its Secret
+// holds the wrong key.
+//
+// A node that fails these checks must keep its old pod template too. Suppose that the template got the new image, and
+// the pod was evicted later. Kubernetes would create a pod with the new binary and the wrong key, and that node would
+// run on above the upgrade's height. With the old template, a recreated pod halts at the height again.
 func checkStartAllowed(ctx context.Context, session *step.Session, ordinal int) error {
 	return precondition.CheckAll(ctx, precondition.Subject{Session: session, Ordinal: ordinal, Purpose: precondition.Upgrade, Action: precondition.Start})
 }

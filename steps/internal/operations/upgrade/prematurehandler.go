@@ -60,8 +60,9 @@ func (obs *Observation) findPrematurelyStopped(ctx context.Context, validators r
 		if readLogs && stale && workload.IsReady(pod) {
 			log, _ := workload.LogTail(ctx, obs.session.Clients, pod) // without the log there is no evidence
 			cause = parseStopCause(log)
-			// On a slow chain every block is stale, and reading all logs would be costly. All nodes would fail in the
-			// same way, so stop reading as soon as the log of a node at the head lacks the message.
+			// On a slow chain, the last block of a healthy node is often older than staleBlockAge, and reading every
+			// node's log would be costly. A premature handler stops all nodes in the same way. So if a node at the
+			// chain's highest block has not logged the message, skip the remaining logs.
 			readLogs = cause.kind == stopBinaryTooNew || node.Height < obs.Head
 		}
 		if cause.kind == stopBinaryTooNew && obs.wouldReplacePod(ordinal, cause.Name) {

@@ -47,8 +47,8 @@ type proposalVote struct {
 }
 
 // Preview returns the checked plan of an upgrade that may still have to be proposed. inVotingPeriod is true if the
-// chain is already voting on the proposal. The caller must then skip the test of the image, which could use up that
-// period.
+// chain is already voting on the proposal. The caller must then skip its test of the upgrade's image, because the
+// voting period could end during that test, before the validators have voted.
 func Preview(ctx context.Context, session *step.Session, target Target) (upgradePlan *plan.Plan, inVotingPeriod bool, err error) {
 	if target.Propose != "" {
 		vote, err := awaitProposalVote(ctx, session, target, 0)

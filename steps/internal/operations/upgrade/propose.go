@@ -33,7 +33,8 @@ func Propose(ctx context.Context, session *step.Session, target Target, lockWait
 }
 
 // removeOwnEntry removes an entry of spec.upgrades that Rollcall has added, and keeps an entry that a user has written.
-// It decides by the managed fields, because this process does not know what an earlier attempt of the run has added.
+// An earlier attempt of the run may have added the entry, in another process. So the author is taken from the
+// ValidatorNetwork's metadata.managedFields.
 func removeOwnEntry(ctx context.Context, session *step.Session, name string) {
 	if fieldmanager.UserOwnsListItem(session.Network.ManagedFields, name, "spec", "upgrades") {
 		return

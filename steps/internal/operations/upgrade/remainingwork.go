@@ -22,9 +22,10 @@ import (
 // record of a node's unfinished upgrade in the ValidatorNetwork's status; it is "stalled" if it needs a user. A
 // follower is a non-validator node.
 
-// NodesToUpgrade returns the nodes whose workloads an upgrade changes: all nodes that exist, with or without a stake. A
-// follower, or a node with its own StatefulSet that is neither desired nor listed in status.roster, is left out if
-// Rollcall lacks permission to delete its pod.
+// NodesToUpgrade returns the nodes whose workloads an upgrade changes: all nodes that exist, with or without a stake.
+// Two kinds of nodes are optional, and are left out if Rollcall lacks permission to delete their pods:
+//   - A follower.
+//   - A node that has its own StatefulSet, and is neither desired nor listed in status.roster.
 func NodesToUpgrade(ctx context.Context, session *step.Session, states *workload.NodeStates) (scope roster.Ordinals) {
 	for _, o := range slices.Sorted(maps.Keys(states.ByOrdinal)) {
 		state := states.ByOrdinal[o]
@@ -54,8 +55,8 @@ func IsIncomplete(vnet *v1alpha1.ValidatorNetwork, states *workload.NodeStates) 
 		if !state.ExpectsPod || plan.FollowerSkipReason(vnet, states, ordinal, vnet.Status.Upgrades[0].Image) != "" {
 			continue
 		}
-		hasPrevious := rollout.UpgradeThatOutdatesPod(vnet, state) != nil || rollout.UpgradeThatOutdatesNextPod(vnet, state) != nil
-		if hasPrevious || parseStopCause(exitMessage(state)).kind == stopBinaryTooNew {
+		hasPreviousBinary := rollout.UpgradeThatOutdatesPod(vnet, state) != nil || rollout.UpgradeThatOutdatesNextPod(vnet, state) != nil
+		if hasPreviousBinary || parseStopCause(exitMessage(state)).kind == stopBinaryTooNew {
 			return true
 		}
 	}

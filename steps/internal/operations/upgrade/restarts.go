@@ -19,7 +19,8 @@ import (
 // because a halted node has less to lose from a restart than a node that is signing.
 
 // RestartsToCheck describes the restarts of an upgrade or a recovery for package restartcheck. bases is the result of
-// BaseRevisions. The scheduling check is skipped, because a halted node does no work even if it keeps its pod.
+// BaseRevisions. The scheduling check normally protects a working pod from being replaced by a pod that cannot be
+// scheduled. It is skipped here, because a halted node does no work even if it keeps its pod.
 func RestartsToCheck(
 	session *step.Session, states *workload.NodeStates, ordinals roster.Ordinals, image string, bases map[string]string,
 ) (restarts []restartcheck.Restart) {

@@ -65,7 +65,9 @@ func SetHaltHeight(
 // would otherwise deploy that edit too, although no user has requested it.
 func recheckTemplates(ctx context.Context, session *step.Session, snapshot *census.Census, nodes roster.Ordinals) error {
 	for _, o := range nodes {
-		if err := checkTemplate(ctx, session, snapshot, o); fault.HasCode(err, fault.Refused) { // a retry rejects the halt height
+		if err := checkTemplate(ctx, session, snapshot, o); fault.HasCode(err, fault.Refused) {
+			// The error is transient, so that the step is retried. In that retry, CheckHaltHeight sees the edit, and
+			// rejects the halt height.
 			return fault.New(fault.Transient, "the pod template of %s was changed while the halt height was set", snapshot.DisplayName(o)).
 				WithAdvice("%s", remedy.RunCommandAgain)
 		} else if err != nil {

@@ -34,9 +34,11 @@ func (run *upgradeRun) planTemplates(next nextAction, bases map[string]string) [
 	})
 }
 
-// writeTemplates records the upgrade in the status, and then changes the StatefulSets. It chooses the base revisions
-// before it writes the record, because the record marks every undeployed template as outdated, and they would then all
-// be reverted.
+// writeTemplates records the upgrade in the status, and then changes the StatefulSets.
+//
+// It first decides which undeployed edits of the pod templates to revert (see BaseRevisions). That must happen before
+// the record is written. The record lists the current templates as having the previous binary, and BaseRevisions
+// reverts every template on that list, even a fix that a user has made during the halt.
 func (run *upgradeRun) writeTemplates(ctx context.Context, next nextAction) error {
 	phase := PhaseAtHalt
 	if run.started {
@@ -77,9 +79,9 @@ func (run *upgradeRun) stillNeedsPreviousBinary(ordinal int, state workload.Node
 }
 
 // isWholeSetBehind reports whether a node shares its StatefulSet with other nodes, and all of them are below the
-// upgrade's height. It is always false in a network without followers (non-validator nodes). Such a StatefulSet keeps
-// its template, because a recreated pod still needs the previous binary. This happens when sentries halt before their
-// validators, or the reverse.
+// upgrade's height. This happens when sentries halt before their validators, or the reverse. Such a StatefulSet keeps
+// its pod template, because a recreated pod still needs the previous binary. The result is always false in a network
+// without followers (non-validator nodes, such as sentries).
 func isWholeSetBehind(states *workload.NodeStates, ordinal int, isBehind func(int) bool) bool {
 	return len(states.Layout.Followers()) > 0 && states.SharesStatefulSet(ordinal) && !slices.ContainsFunc(states.ExpectedNodes(), func(o int) bool {
 		return states.InSameStatefulSet(o, ordinal) && !isBehind(o)

@@ -96,8 +96,8 @@ func failsWithNewTemplate(pendingWork *v1alpha1.Transition, state workload.NodeS
 	return hasUnverifiedTemplate && workload.StartupProblem(state.Pod) != "" && !restart.HasExitedForUpgrade(state.Pod, []v1alpha1.UpgradeSpec{upgrade})
 }
 
-// ignoreUnlessFatal logs and ignores the failure of work that a later run can repeat. It returns the error if the run is
-// cancelled, has lost the lock, or can retry.
+// ignoreUnlessFatal logs and ignores the failure of work that a later run can repeat. It returns the error in three
+// cases: the run is cancelled, the run has lost the lock, or the error is transient, so that the step is retried.
 func ignoreUnlessFatal(ctx context.Context, session *step.Session, err error, work string) error {
 	err = session.StoreStalls(ctx, err) // store now which nodes need a user, because an ignored error is not recorded later
 	if err == nil || ctx.Err() != nil {

@@ -84,10 +84,12 @@ func Finish(ctx context.Context, session *step.Session, runner *restart.Runner, 
 	return runner.VerifyOrRollBack(ctx, replaced, nil)
 }
 
-// markApplied marks the newest upgrade as applied. It does so only when the last validators are verified, and before
-// their transitions (the status records of unverified nodes) are removed. In the other order, a killed run could leave
-// a state that no command repairs: the recover command refuses to run while an upgrade is not applied, and the upgrade
-// command replaces no pod that lacks a transition.
+// markApplied marks the newest upgrade as applied. It does so only when the last validators are verified.
+//
+// It must run before their transitions (the status records of unverified nodes) are removed. Suppose that a run removed
+// the transitions first, and was killed before it set the mark. If the chain then halted, no command could repair it.
+// The recover command refuses to run while an upgrade is not marked as applied, and the upgrade command does not
+// replace an upgraded pod that has no transition.
 func markApplied(ctx context.Context, session *step.Session, runner *restart.Runner, verified roster.Ordinals) error {
 	started := session.Network.Status.Upgrades
 	if len(started) == 0 || len(roster.WithoutFollowers(nodesBeingUpgraded(session.Network)).Without(verified)) > 0 ||

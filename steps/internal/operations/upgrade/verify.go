@@ -159,8 +159,8 @@ func (w *actionWaiter) hasWaitedEnough(snapshot *census.Census) bool {
 }
 
 // needsAnotherRun reports whether a validator misses blocks until another operation, such as a key rotation, is
-// finished. The upgrade must then end soon, because that operation needs the network's lock before the validator is
-// jailed.
+// finished. That operation needs the network's lock, which the upgrade holds. The upgrade must therefore end soon,
+// before the validator is jailed.
 func (w *actionWaiter) needsAnotherRun(snapshot *census.Census, ordinal int) bool {
 	pendingWork, validator, state := w.runner.PendingTransition(ordinal), snapshot.Get(ordinal), snapshot.NodeStates.ByOrdinal[ordinal]
 	switch {
