@@ -69,13 +69,14 @@ type Prepared struct {
 	SnapshotInterval *int64 `json:"snapshotInterval"`
 	// HaltHeight is the value of HaltHeightVariable that is in effect.
 	HaltHeight int64 `json:"haltHeight"`
-	// JoinedExistingChain is true if the node has joined an existing chain. It then state-syncs from public nodes, and not from
-	// the other nodes of its ValidatorNetwork.
+	// JoinedExistingChain is true if the node has joined an existing chain. Such a node state-syncs from that chain's
+	// public nodes, and not from the other nodes of its ValidatorNetwork.
 	JoinedExistingChain bool `json:"joined"`
 	// SupportsRollback is true if rollcall-node keeps the previous data until the new data works. Older versions do not.
 	SupportsRollback bool `json:"reverts"`
-	// SetAsideHeight is set if the node was so far behind that a state sync is faster than a replay of the missing
-	// blocks. The node then moves its chain data aside, and this is the last height of that data.
+	// SetAsideHeight is the last height of the chain data that the node has moved aside in order to state-sync; 0 if it
+	// has not done so. A node does that if it is so far behind that a state sync is faster than a replay of the missing
+	// blocks.
 	SetAsideHeight int64 `json:"setAsideHeight,omitempty"`
 	// UnknownSettings has warnings about settings that the user has specified, but that do not occur in the chain
 	// binary's default configuration files.

@@ -53,7 +53,7 @@ const (
 	RetryChanged                      // all validators that the plan changes
 	RetryRestarted                    // the validators that a rolling restart was asked to restart, and the parameters noRollback and allowPause
 	RetryImage                        // the image of an upgrade or a recovery, and the halt height
-	RetryHandover                     // for the move of a consensus key: the validator, the cluster, the direction and the minimum signing height
+	RetryHandover                     // for the move of a consensus key: the validator, the cluster, the direction, and the first height for the new signer
 )
 
 // ByCommand returns the operations that a subcommand submits.

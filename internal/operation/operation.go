@@ -59,11 +59,13 @@ type Operation struct {
 	ChangesKey, RegistersKey bool
 	// SelectsPods is true if the operation's plan chooses the validators to restart when the user names none.
 	SelectsPods bool
-	// Restarts is true if the operation restarts validators or changes their signer, and moves no stake. The progress of such an operation
-	// cannot be derived from the stakes, only from the plan in the ValidatorNetwork's status.
+	// Restarts is true if the operation restarts validators or changes their signer, without staking or unstaking any.
+	// The chain's staking records do not show how far such an operation has come. Only the plan in the
+	// ValidatorNetwork's status does.
 	Restarts bool
-	// RollsBack is true if a run undoes a change that fails, and then exits with fault.TimedOut. The run's Job is not
-	// retried after that exit code, because a retry would stop the validator again for the same change.
+	// RollsBack is true if a run undoes a change that fails, and then exits with the code of fault.TimedOut. The run's
+	// Job is not retried after that exit code. A retry would only stop the validator again, to apply the change that
+	// has just failed.
 	RollsBack bool
 	// IsResumable is true if reconcile, Rollcall's drift repair, continues an interrupted run from the request that the run has recorded.
 	IsResumable bool

@@ -24,8 +24,8 @@ func Repair() Operation {
 	for _, p := range sharedParameters {
 		switch p.Name {
 		case ParamLockWait, ParamDryRun:
-			// A repair has neither parameter. It must not wait for the network's lock: the repair was chosen for the
-			// state that was just observed, and the run that holds the lock may change that state.
+			// A repair has neither parameter. It must not wait for the network's lock. While it waited, the run that
+			// holds the lock could change the network, and the repair that was chosen before might no longer be right.
 		case ParamNetwork:
 			parameters = append(parameters, p,
 				Parameter{Name: ParamAfterToken, Kind: Integer,

@@ -25,7 +25,7 @@ const (
 	ParamFrom             = "from" // the validator whose chain data is copied
 	ParamNoRollback       = "noRollback"
 	ParamAllowPause       = "allowPause"
-	ParamSide             = "side"  // for a key that moves between networks: whether it moves in or out
+	ParamSide             = "side"  // for a key that moves between ValidatorNetworks: whether it moves in or out
 	ParamMinSigningHeight = "floor" // the minimum height at which a moved key may sign
 	ParamTo               = "to"    // the cluster to which a validator moves
 	ParamHaltHeight       = "haltHeight"

@@ -18,10 +18,12 @@ import (
 // stoppedAtAbandonedHeight returns the nodes that have stopped at a canceled halt height, and must be restarted with
 // their current binary.
 //
-// It returns nodes only if the chain is halted, and the upgrade can no longer take place. The upgrade is impossible if
-// a validator has already executed the block at the halt height with the current binary, and the validators that could
-// still upgrade have no quorum. If the chain also has validators that this network does not manage, it returns nil,
-// because a user must decide.
+// It returns nodes only if all of the following hold:
+//   - The chain is halted.
+//   - A validator has already executed the block at the halt height with the current binary.
+//   - The validators that could still upgrade have no quorum, so the upgrade can no longer take place.
+//   - All pods and pod templates have the same image.
+//   - This ValidatorNetwork manages all validators of the chain. With other validators, a user must decide.
 func stoppedAtAbandonedHeight(observed *census.Census) (stopped roster.Ordinals) {
 	if !observed.IsHalted() || len(observed.ExternalValidators()) > 0 || guardswitch.DisabledByTest("late-halt-height-removal") {
 		return nil

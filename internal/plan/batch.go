@@ -25,7 +25,7 @@ func restartBatch(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, sign
 	if atOnce != operation.AutoRestartLimit || len(batch) == 0 {
 		return batch
 	}
-	// Prefer a batch that keeps each failure domain together, unless it is smaller.
+	// Prefer a batch that keeps each failure domain together, if it has at least as many validators as the batch above.
 	orders := ordersByDomain(observed, signing, len(batch), v1alpha1.DomainZone)
 	if len(observed.Placement().DistributionBy(v1alpha1.DomainCluster).Domains) > 1 {
 		orders = append(ordersByDomain(observed, signing, len(batch), v1alpha1.DomainCluster), orders...)

@@ -43,9 +43,11 @@ func (p Batcher) NextBatch(
 	size := p.MaxBatchSize(observed, remaining)
 	inConsensusSet := func(ordinal int) bool { return observed.Get(ordinal) != nil && observed.Get(ordinal).SetEntry != nil }
 	if roll.DeploysTemplate && !p.TemplateVerified && slices.ContainsFunc(remaining, inConsensusSet) {
-		// Skip a validator that waits for its consensus key from another network, until another validator has tested
-		// the template. If the template then failed, the rollback would not cover the waiting validator's separate
-		// StatefulSet, and the move of its key could not be undone.
+		// The first restart tests the new pod template, so choose a node that is suitable for the test. Suppose that
+		// validator-4 has its own StatefulSet, and waits for its consensus key to move here from another
+		// ValidatorNetwork. It gets the template first, and the next validator then fails with that template. The
+		// rollback does not cover the StatefulSet of validator-4. Its key would move to a pod with a faulty template,
+		// and that move cannot be undone. So skip such a validator until the template has passed the test.
 		remaining = slices.DeleteFunc(slices.Clone(remaining), func(ordinal int) bool {
 			return IsAwaitingKey(vnet, ordinal) && !inConsensusSet(ordinal) &&
 				!observed.NodeStates.SharesStatefulSet(ordinal) && workload.IsReady(observed.NodeStates.ByOrdinal[ordinal].Pod)

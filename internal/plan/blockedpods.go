@@ -10,9 +10,11 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// BlockedByStalledPod returns the validators in the consensus set whose lost pods an OrderedReady StatefulSet does not
-// recreate, because Rollcall has left a pod with a lower ordinal unready. Rollcall leaves a pod unready if its restart
-// or key change has stalled (cannot continue without a user), or if its consensus key has moved to another network.
+// BlockedByStalledPod returns the validators in the consensus set whose lost pods Kubernetes does not recreate because
+// of Rollcall. An OrderedReady StatefulSet creates a pod only when all pods with lower ordinals are ready. Rollcall
+// leaves a pod unready in two cases:
+//   - The pod's restart or key change has stalled: it cannot continue without a user.
+//   - The pod's consensus key has moved to another ValidatorNetwork.
 func BlockedByStalledPod(vnet *v1alpha1.ValidatorNetwork, states *workload.NodeStates) roster.Ordinals {
 	blocked := states.BlockedByOrderedReady()
 	if len(blocked) == 0 {

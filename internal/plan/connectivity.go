@@ -21,8 +21,9 @@ import (
 // it would cut those validators off. This file uses the nodes' peer lists (the mesh) to check that more than two thirds
 // of the voting power stays connected.
 //
-// An unmanaged peer, which package mesh calls an outside peer, is a peer that is not a node of this network. An
-// external validator is a validator that this network does not manage.
+// "This network" is the ValidatorNetwork, which may run only some of the chain's nodes. A peer that is not one of its
+// nodes is called an outside peer, or an unmanaged peer. An external validator is a validator that this network does
+// not manage.
 
 // unknownPeersAdvice is the advice for a restart or a removal that is refused because peer connections are unknown.
 var unknownPeersAdvice = remedy.New("make the RPC method net_info of those nodes reachable, then %s; to check them: %s",
@@ -91,8 +92,9 @@ func strongestGroup(observed *census.Census, assume mesh.Assumption, stopped ros
 
 // knownMesh returns the peer connections on which a restart may rely.
 //
-// A node that has not reported its ID looks like an unmanaged peer in the other nodes' lists. Connections through that
-// node would wrongly seem to survive its restart. If there is such a node, all unmanaged peers are therefore left out.
+// Suppose that validator-1 runs, but has not reported its node ID. Its entries in the other nodes' peer lists cannot be
+// recognized, and look like an unmanaged peer. A check would count on connections through that peer, even while
+// validator-1 is being restarted. So if any node is unidentified, all unmanaged peers are left out.
 func knownMesh(observed *census.Census, stopped roster.Ordinals) mesh.Mesh {
 	if slices.ContainsFunc(observed.AllNodes(), func(validator census.Validator) bool { return isUnidentified(observed, validator, stopped) }) &&
 		!guardswitch.DisabledByTest("unreported-relay") {
@@ -115,9 +117,12 @@ func isUnidentified(observed *census.Census, validator census.Validator, stopped
 
 // connectedWithout returns the strongest connected group once some nodes are stopped.
 //
-// It prefers the connections that the nodes have reported. Those suffice if they connect a quorum now, and give a clear
-// result: either the quorum remains after the stop, or the stop cuts validators off. In all other cases, the function
-// also assumes that unmanaged peers can reach each other.
+// It uses only the connections that the nodes have reported, if those connect a quorum now, and one of the following is
+// true after the stop:
+//   - A quorum is still connected.
+//   - A validator that keeps running is separated from the strongest group.
+//
+// In all other cases, the function also assumes that unmanaged peers can reach each other.
 func connectedWithout(observed *census.Census, stopped roster.Ordinals) connectedGroup {
 	before, after := strongestGroup(observed, mesh.ReportedConnectionsOnly, nil), strongestGroup(observed, mesh.ReportedConnectionsOnly, stopped)
 	separated := before.ordinals.Without(observed.NodeStates.Layout.ValidatorsOf(stopped)).Without(after.ordinals)
@@ -333,8 +338,8 @@ func CheckRemovalConnectivity(observed *census.Census, leaving roster.Ordinals) 
 }
 
 // groupAfterRemoval returns the strongest connected group without the leaving nodes. It also returns the leaving nodes
-// that are ready but have not reported their peers. If there are any, all unmanaged peers are ignored: without the IDs
-// of those leaving nodes, they cannot be told apart from unmanaged peers.
+// that are ready but have not reported their peers. The node ID of such a node is unknown, so it looks like an
+// unmanaged peer that will keep running. If there is such a node, all unmanaged peers are therefore ignored.
 func groupAfterRemoval(observed *census.Census, leaving roster.Ordinals) (after connectedGroup, unreported roster.Ordinals) {
 	unreported = slices.DeleteFunc(slices.Clone(leaving), func(ordinal int) bool {
 		_, reported := observed.Mesh[ordinal]

@@ -26,7 +26,8 @@ import (
 // a lost pod only two or three blocks later. On a halted chain no validator is available.
 func IsAvailable(observed *census.Census, validator census.Validator) bool {
 	health := observed.Health(validator)
-	return health.State == census.Healthy || health.Reason == census.ReasonMissesBlocks // a late vote still counts if the quorum needs it
+	// A validator that misses some blocks counts too. Its votes are late, but a block that needs its vote waits for it.
+	return health.State == census.Healthy || health.Reason == census.ReasonMissesBlocks
 }
 
 // allowedEvictions returns how many concurrent evictions a PodDisruptionBudget allows when all pods are ready. Like the
@@ -85,8 +86,9 @@ func DrainBlocker(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, late
 }
 
 // ToleratesSurplusEvictions reports whether the chain would continue if one validator were evicted for each surplus
-// pod. A surplus pod runs without being needed. A PodDisruptionBudget still counts it as healthy, and so allows one
-// extra eviction in its cluster.
+// pod. A surplus pod is a pod that a scale-down is about to remove. After the scale-down, a PodDisruptionBudget expects
+// fewer pods, but counts the surplus pod as healthy until it terminates. Each surplus pod therefore allows one extra
+// eviction in its cluster.
 func ToleratesSurplusEvictions(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, surplus roster.Ordinals) bool {
 	var open []pdb.Budget
 	for cluster, pods := range observed.NodeStates.Layout.GroupByCluster(surplus) {

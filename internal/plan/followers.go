@@ -124,9 +124,10 @@ func CheckFollowerCanStayDown(observed *census.Census, node census.Validator) er
 		Because("no other connection to the chain is known").WithAdvice("%s", addSentryAdvice(observed, dependents))
 }
 
-// meshWithoutUnreachableSentries returns the connections on which the restart of a follower may rely. If a follower
-// runs but does not answer RPC requests, its node ID is unknown. Any unidentified peer of a validator could then be
-// that follower, so the validators' unidentified peers are left out.
+// meshWithoutUnreachableSentries returns the connections on which the restart of a follower may rely. Suppose that a
+// sentry runs, but does not answer RPC requests, so that its node ID is unknown. In a validator's peer list, that
+// sentry looks like a peer outside the ValidatorNetwork, and so like a second connection to the chain. If there is such
+// a follower, the validators' outside peers are therefore left out.
 func meshWithoutUnreachableSentries(observed *census.Census) mesh.Mesh {
 	isUnreachable := func(validator census.Validator) bool {
 		_, reported := observed.Mesh[validator.Ordinal]

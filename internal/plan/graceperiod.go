@@ -48,8 +48,9 @@ func NeedsFullGracePeriod(vnet *v1alpha1.ValidatorNetwork, pod *corev1.Pod) bool
 }
 
 // RestartGracePeriod returns the grace period for deleting a validator's pod. untilJail is the downtime after which the
-// validator is jailed. Unless NeedsFullGracePeriod is true, the period is shortened so that the stop and the restart
-// fit into half of untilJail.
+// validator is jailed. If NeedsFullGracePeriod is true, the result is the period in the pod's spec. Otherwise that
+// period is shortened so that it and RestartTime together fit into half of untilJail, but it is not shortened below
+// RestartTime.
 func RestartGracePeriod(vnet *v1alpha1.ValidatorNetwork, pod *corev1.Pod, untilJail time.Duration) time.Duration {
 	specified := PodGracePeriod(pod)
 	switch {

@@ -55,9 +55,9 @@ func ReplacesHaltVariable(vnet *v1alpha1.ValidatorNetwork, previous string) bool
 // spec.upgrades.
 type HaltHeightChange struct {
 	Height int64 // 0 removes the setting
-	// AbandonedHeight is normally 0. It is the halt height from spec.upgrades if too few blocks are left to set that
-	// height on every node. The change then removes the height from all nodes. Otherwise some nodes would halt, while
-	// the others executed that block with the previous binary.
+	// AbandonedHeight is a halt height that is given up because too few blocks are left to set it on every node;
+	// normally 0. If only some nodes had that height, they would halt, while the others executed the block with the
+	// previous binary. So the change removes the height from all nodes.
 	AbandonedHeight int64
 	// TemplatesToEdit are the nodes whose pod template has a halt height other than Height. PodsToRestart are the nodes
 	// whose pod has such a height, or has the right height but ignores it.
@@ -76,9 +76,13 @@ func (h HaltHeightChange) IsRemoval() bool {
 	return h.Height == 0 && !h.Empty() && !guardswitch.DisabledByTest("halt-height-removal")
 }
 
-// IsUrgent reports whether the change must proceed even if another node's restart has failed and waits for a user. A
-// removal is urgent. So is a change that only followers (nodes without a stake, such as sentries) still lack, because
-// they would pass the height with the previous binary. Followers come last in PodsToRestart.
+// IsUrgent reports whether the change must proceed even if another node's restart has failed and waits for a user. Two
+// changes are urgent:
+//   - The removal of a halt height.
+//   - A halt height that only followers (nodes without a stake, such as sentries) still lack. The validators will halt
+//     and upgrade, while those followers would continue past the height with the previous binary.
+//
+// Followers come last in PodsToRestart, so if the first entry is a follower, all entries are.
 func (h HaltHeightChange) IsUrgent() bool {
 	return h.IsRemoval() ||
 		h.Height > 0 && len(h.PodsToRestart) > 0 && roster.IsFollower(h.PodsToRestart[0])
@@ -91,16 +95,20 @@ func PendingHaltHeight(vnet *v1alpha1.ValidatorNetwork, observed *census.Census,
 	if stopped := stoppedAtAbandonedHeight(observed); len(stopped) > 0 {
 		return HaltHeightChange{AbandonedHeight: haltHeightOf(*observed.Get(stopped[0])), PodsToRestart: stopped}
 	}
-	if observed.IsHalted() || observed.Height == height { // a rolling restart would only hold the lock that the upgrade needs
+	// Restart nothing once the chain has stopped. A rolling restart would only hold the network's lock, which the upgrade needs.
+	if observed.IsHalted() || observed.Height == height {
 		return HaltHeightChange{Height: height}
 	}
 	setting, removal := haltHeightChangeTo(vnet, observed, desired, height), haltHeightChangeTo(vnet, observed, desired, 0)
 	if len(setting.PodsToRestart) == 0 || height == 0 {
 		return setting
 	}
-	// Set the height only while there is time to restart every node, so that it can still be removed after a failure.
-	// If too few blocks are left for either setting or removing the height everywhere, choose the option with fewer
-	// restarts.
+	// Normally, continue to set the height only while there is time to restart every node. If a restart fails, there is
+	// then still time to remove the height again. With less time, give the height up, and remove it.
+	//
+	// There is one exception. Suppose that three of four pods already have the height, and there is no time left for
+	// the three restarts that would remove it. Setting it on the last pod needs no more restarts than the removal, so
+	// continue.
 	blocksLeft := height - observed.Height
 	podsWithoutHeight, podsWithHeight := len(setting.PodsToRestart), len(removal.PodsToRestart.Without(setting.PodsToRestart))
 	// A follower (a node without a stake) that lacks the height is no reason to abandon the upgrade, unless the
@@ -148,8 +156,9 @@ func haltHeightChangeTo(vnet *v1alpha1.ValidatorNetwork, observed *census.Census
 			change.PodsToRestart = append(change.PodsToRestart, ordinal)
 		}
 	}
-	// A failed follower is not restarted, but a canceled halt height must still be removed from its template. Otherwise
-	// that follower would stop at the height again after every later restart.
+	// The loop above omits failed followers, because they are not restarted. But a canceled halt height must still be
+	// removed from their pod templates. If it stayed there, every later pod of such a follower would stop at that
+	// height.
 	for _, ordinal := range observed.NodeStates.Layout.Followers() {
 		if height == 0 && needsChange(observed.NodeStates.ByOrdinal[ordinal].HaltHeight) {
 			change.TemplatesToEdit = change.TemplatesToEdit.Union(roster.Ordinals{ordinal})

@@ -32,7 +32,8 @@ const signerStartBlocks = 10
 // and the queried node may be behind.
 const MaxLateSignatureBlocks = 2
 
-// The sides of a handover between two networks: the key moves into this network, or out of it.
+// The sides of a handover between two ValidatorNetworks on the same chain: the key moves into this network, or out of
+// it.
 const (
 	SideIn  = "in"
 	SideOut = "out"
@@ -79,8 +80,10 @@ func MakeHandover(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, hand
 				remedy.StartSigner.WithText("start the new signer"), remedy.Roll(observed.NodeStates.Layout.Name(handover.Ordinal)))
 	}
 	duringHandover, isSigning := observed.Power, handover.MinSigningHeight == 0 && observed.CountsAsLive(validator.Identity.Address)
-	// Check the downtime if the validator signs reliably. Also check it if the validator has only signed some recent
-	// commits, unless the user has confirmed that the signer is stopped: those signatures are then its last.
+	// Check the downtime only if the handover takes signatures away. That is so in two cases:
+	//   - The validator signs reliably.
+	//   - The validator has signed only some recent commits, and the user has not confirmed that its signer is stopped.
+	//     After such a confirmation, those signatures are merely the last ones from before the stop.
 	if isSigning ||
 		handover.MinSigningHeight == 0 && !previous.IsStopped && observed.OutageWouldCostSignatures(*validator) {
 		if err := checkDowntime(vnet, observed, validator, previous.MissableBlocks, handoverBlocks(vnet, observed), "a handover"); err != nil {
@@ -111,8 +114,8 @@ func MakeHandover(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, hand
 }
 
 // handoverBlocks is how many blocks a validator misses in a handover. That is the wait of UnsignedBlocksBeforeHandover
-// blocks plus the node's startup time. The two cannot overlap, because a node loads its data only after its signer has
-// connected.
+// blocks plus the node's startup time. The node cannot start up during the wait: it loads its chain data only after the
+// new signer has connected, and that signer may start only after the wait.
 func handoverBlocks(vnet *v1alpha1.ValidatorNetwork, observed *census.Census) int64 {
 	start := int64(max(signerStartBlocks, census.RequiredSignedBlocks(vnet)))
 	if observed.BlockInterval > 0 {

@@ -16,7 +16,9 @@ const minLockTTL = 20 * time.Second
 // stopped validator is jailed. untilJail is the downtime after which the chain jails the validator. It returns 0 if the
 // network's own TTL is short enough.
 //
-// The TTL is a third of untilJail. A takeover needs about 1.5 TTLs, which leaves half of the time for the restart.
+// The TTL is a third of untilJail, but at least minLockTTL. For example, if the validator is jailed after 90 seconds,
+// the TTL is 30 seconds. A takeover needs about 1.5 TTLs, or 45 seconds, which leaves the other 45 seconds for the
+// restart.
 func LockTTLBeforeJail(vnet *v1alpha1.ValidatorNetwork, untilJail time.Duration) int32 {
 	if seconds := max(minLockTTL, untilJail/3) / time.Second; seconds < time.Duration(vnet.Spec.Lock.TTLSeconds) {
 		return int32(seconds)

@@ -9,9 +9,12 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// MakeMove plans the move of a validator to another cluster. It returns an error if the downtime would halt the
-// chain or get the validator jailed. This applies with a remote signer too, because its connection to the new node
-// can only be checked after the old node has stopped.
+// MakeMove plans the move of a validator to another cluster. It returns an error if the downtime would halt the chain
+// or get the validator jailed.
+//
+// A validator with a remote signer gets the same check, although its key does not move. Rollcall can verify the
+// signer's connection to the new node only after the old node has stopped. If that connection does not work, the
+// validator is down.
 func MakeMove(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, handover KeyHandover, previous PreviousSigner) (*Plan, error) {
 	validator, duringMove := observed.Get(handover.Ordinal), observed.Power
 	changesCluster := observed.NodeStates.Layout.Cluster(handover.Ordinal) != handover.ToCluster

@@ -103,7 +103,7 @@ func (p *Plan) Empty() bool {
 }
 
 // JoiningValidators returns the desired validators that are not in the consensus set. It omits those that are already
-// bonded and about to enter it, and those whose key has moved to another network.
+// bonded and about to enter it, and those whose key has moved to another ValidatorNetwork.
 func JoiningValidators(observed *census.Census, desired roster.Ordinals) (joining []census.Validator) {
 	for _, validator := range observed.Validators {
 		if desired.Has(validator.Ordinal) && validator.SetEntry == nil &&
@@ -126,8 +126,9 @@ func JoinPower(validator census.Validator, stake int64) int64 {
 	return validator.StakingRecord.Power
 }
 
-// LeavingValidators returns the validators that are not desired and still have a stake. Validators that wait for a
-// place in the full set come first. If they left last, they would enter the set as soon as the others left.
+// LeavingValidators returns the validators that are not desired and still have a stake. If the chain's active set is
+// full, some of them may be waiting for a place in it, and those come first. If an active validator were unstaked
+// first, a waiting validator would take its place, although it is about to be removed too.
 func LeavingValidators(observed *census.Census, desired roster.Ordinals) []census.Validator {
 	var waiting, others []census.Validator
 	for _, validator := range observed.Validators {
@@ -230,7 +231,10 @@ func CheckReplacementsStaked(op string, observed *census.Census, desired roster.
 }
 
 // CheckScaleDirection returns an error if a scale-up would lower the number of validators, or a scale-down would raise
-// it. A scale-up may stake a replacement although more pods run than desired, because it stops no pod.
+// it.
+//
+// There is one exception. While a validator is being replaced, the old and the new pod both run, so there are more pods
+// than desired. A scale-up may still stake the new validator, because a scale-up stops no pod.
 func CheckScaleDirection(op string, observed *census.Census, desired roster.Ordinals) error {
 	switch count, running := len(desired), observed.CurrentValidatorCount(); {
 	case operation.Get(op).OnlyStakes() && count < running && !HasUnstakedReplacement(observed, desired):

@@ -82,7 +82,8 @@ func mustKeepPod(entry *v1alpha1.RosterEntry, pending *v1alpha1.Transition, stat
 	case transition.TraitsOf(pending).ChangesKey:
 		return !KeyChanged(entry, pending) || state.Pod == nil || string(state.Pod.UID) == pending.Pod
 	}
-	// If a data replacement has stalled (it waits for a user), its request to the node is withdrawn, so a restart is safe.
+	// A node must not be restarted while it has a request to replace its chain data. Once the replacement has stalled
+	// (it waits for a user), Rollcall has withdrawn that request, so a restart is safe.
 	return transition.TraitsOf(pending).ReplacesData && pending.Stalled == ""
 }
 
@@ -97,8 +98,9 @@ func CheckRecovery(vnet *v1alpha1.ValidatorNetwork, states *workload.NodeStates,
 		return fault.New(fault.Refused, "the roster has no validator that a recovery could restart").
 			WithAdvice("find the cause with: %s", remedy.Doctor())
 	}
-	// If an image is given, the recovery usually adds it to a revision that has worked, and leaves out any pod template
-	// that is not deployed yet. So check only the nodes that do get such an undeployed template.
+	// A node may have a pod template with which a validator has failed to sign. That matters only if the node will get
+	// that template. If the user gives an image, the recovery usually ignores the template, and puts the image into an
+	// earlier revision that has worked (see BaseForImage). So check only the nodes that have no such base revision.
 	planner := rollout.NewPlanner(vnet, states)
 	gettingTemplate := slices.DeleteFunc(slices.Clone(ordinals), func(ordinal int) bool { return planner.BaseForImage(ordinal, image) != "" })
 	if err := CheckTemplateNotFailed(planner, gettingTemplate, "a recovery would give it to all validators"); err != nil {

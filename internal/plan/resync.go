@@ -48,8 +48,9 @@ func CheckResync(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, valid
 	case validator.HasMovedKey():
 		advice := remedy.New("run %s in that network", remedy.Resync("NAME").WithoutCallerFlags())
 		if IsAwaitingKey(vnet, validator.Ordinal) {
-			// Suggest an empty volume only in the network that receives the key. In the network that gave the key away,
-			// the volume records that the key has moved.
+			// The key moves between two ValidatorNetworks, and this one is the destination, so the node's volume may be
+			// emptied. Do not suggest that in the source network: there, the volume holds the record that the key has
+			// moved away.
 			advice = remedy.New("%s; to repair the node in this network, %s", advice, remedy.EmptyVolume.WithText("give it an empty volume"))
 		}
 		return fault.New(fault.Refused, "another network has the key of %s", displayName).WithAdvice("%s", advice)
@@ -74,9 +75,10 @@ func CheckResync(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, valid
 	return checkDowntime(vnet, observed, validator, missableBlocks, downtimeBlocks, "a resync")
 }
 
-// healthyNodeAdvice returns the advice for a refused resync of a node that shows no fault. If other nodes have computed
-// a different app hash, this node agrees with most of the voting power. That majority can still be wrong, so the advice
-// then explains how to replace the node's data anyway.
+// healthyNodeAdvice returns the advice for a refused resync of a node that shows no fault.
+//
+// If other nodes are reported as diverged, this node has the app hash that most of the voting power has computed. That
+// majority can still be wrong, so in this case the advice also explains how to replace the node's data anyway.
 func healthyNodeAdvice(observed *census.Census) remedy.Advice {
 	advice := remedy.New("find the cause with: %s", remedy.Doctor())
 	if !slices.ContainsFunc(observed.Validators,
@@ -112,8 +114,10 @@ func CheckResyncPause(observed *census.Census, validator census.Validator, refus
 	switch {
 	case !errors.As(refusal, new(*pauseError)):
 		return false, refusal
-	// The new data ends below the chain's height, so another node must supply the later blocks. The chain cannot
-	// produce them again, because this validator has already signed those heights.
+	// Suppose that the chain is at height 1000, and the new data ends at height 900. The node must then fetch blocks
+	// 901 to 1000 from another node. The chain cannot produce those blocks again, because this validator has already
+	// signed those heights. So another synced node must exist: a node of this network, or one from
+	// spec.chain.witnesses.
 	case len(observed.SyncedNodes(validator.Ordinal)) == 0 && !slices.ContainsFunc(observed.Witnesses, observed.IsWitnessUsable):
 		return false, fault.New(fault.Refused, "the chain cannot continue without %s, and no other node is known to have its latest blocks",
 			observed.DisplayName(validator.Ordinal)).

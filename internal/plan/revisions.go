@@ -104,18 +104,19 @@ func PendingUpgradeAdvice(vnet *v1alpha1.ValidatorNetwork, layout roster.Layout,
 // validator has failed to sign. It allows that revision if a validator in the consensus set signs with it now.
 func CheckPodTemplateBeforeStake(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, validator census.Validator) error {
 	revision := observed.NodeStates.ByOrdinal[validator.Ordinal].PodRevision
-	signsWithIt := func(other census.Validator) bool {
+	signsWithRevision := func(other census.Validator) bool {
 		return other.SetEntry != nil && observed.NodeStates.ByOrdinal[other.Ordinal].PodRevision == revision && observed.CountsAsLive(other.Identity.Address)
 	}
-	// If each validator has its own StatefulSet, the same template change gives each of them a different revision, so
-	// revisions cannot be compared. The change then counts as failed as long as any validator in the consensus set has
-	// an undeployed template that is recorded as failed.
-	stillFailed := func(other census.Validator) bool {
+	// signsWithRevision works only in a shared StatefulSet. With a StatefulSet for each validator, the same edit of the pod
+	// templates gives every validator a different revision, so no other validator ever has this revision. In that
+	// layout, the edit counts as failed while any member of the consensus set still has an undeployed template that is
+	// recorded as failed.
+	hasFailedTemplate := func(other census.Validator) bool {
 		return other.SetEntry != nil && rollout.NewPlanner(vnet, observed.NodeStates).HasFailedTemplate(other.Ordinal) &&
 			!guardswitch.DisabledByTest("failed-template-of-a-spare")
 	}
-	knownToWork := slices.ContainsFunc(observed.Validators, signsWithIt) ||
-		observed.NodeStates.SharedStatefulSet == nil && !slices.ContainsFunc(observed.Validators, stillFailed)
+	knownToWork := slices.ContainsFunc(observed.Validators, signsWithRevision) ||
+		observed.NodeStates.SharedStatefulSet == nil && !slices.ContainsFunc(observed.Validators, hasFailedTemplate)
 	if validator.IsStaked() || knownToWork || !network.IsRevisionFailed(vnet, revision) {
 		return nil
 	}

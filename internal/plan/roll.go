@@ -90,12 +90,14 @@ func (r RollingRestart) Remainder(observed *census.Census) RollingRestart {
 	return r
 }
 
-// NodesToUpdate returns the nodes that must get a new pod template: the desired validators, and every other pod that
-// has a stake or is in a shared StatefulSet. Kubernetes advances a StatefulSet's current revision only when all of its
-// pods are updated.
+// NodesToUpdate returns the nodes that must get a new pod template:
+//   - The desired validators.
+//   - Every other validator that has a pod and a stake.
+//   - Every other pod in a StatefulSet that also runs a validator. Kubernetes advances a StatefulSet's current revision
+//     only when all of its pods are updated.
 //
-// It omits an unstaked pod that still has the binary from before an upgrade. No roll may restart that pod, so it would
-// block every roll. See CheckNoPreUpgradePod.
+// It omits an unstaked pod that still has the binary from before an upgrade. A roll is not allowed to restart such a
+// pod, so every roll that included the pod would be refused. See CheckNoPreUpgradePod.
 func NodesToUpdate(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, desired roster.Ordinals) roster.Ordinals {
 	var others roster.Ordinals
 	for _, validator := range observed.Validators {
@@ -277,9 +279,9 @@ func isPossiblySigning(observed *census.Census, validator census.Validator) bool
 		!guardswitch.DisabledByTest("returning-member")
 }
 
-// isDependable is a stricter form of IsAvailable. While no new block is produced, the last commits still include a
-// validator whose node was lost, has no peers, or has restarted without voting yet. isDependable excludes those
-// validators.
+// isDependable is a stricter form of IsAvailable. IsAvailable relies on the signatures in the last commits. If a
+// validator has failed since the last block, those commits still show it as signing. So isDependable also requires that
+// the validator's node responds, has peers, and has signed since its pod started.
 func isDependable(observed *census.Census, validator census.Validator) bool {
 	isolated := validator.Node != nil && validator.Node.Peers == 0 &&
 		len(observed.ConsensusSet.Members) > 1 && !guardswitch.DisabledByTest("restart-connectivity")

@@ -57,7 +57,12 @@ func CheckOperatorsUnused(observed *census.Census, desired roster.Ordinals) erro
 }
 
 // CheckNoOtherJailedCrashing returns an error for a replace operation while another validator is jailed and its pod
-// crashes. That validator might have to be replaced too, and two separate replace operations would block each other.
+// crashes.
+//
+// Suppose that validator-1 and validator-2 are both jailed and crash, and the user replaces only validator-1. That
+// operation is refused, because validator-2 should stay but cannot join the consensus set. A separate replacement of
+// validator-2 is refused in the same way. So the error suggests replacing both in one operation.
+//
 // named are the validators that the user has asked to replace.
 func CheckNoOtherJailedCrashing(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, op operation.Name, desired roster.Ordinals, named []string) error {
 	if op != operation.Replace || vnet.Spec.Safety.Unjail {

@@ -91,8 +91,9 @@ func (m SetChange) IsSubjectToRule() bool {
 			if len(members) == 0 || slices.Contains(members, observed.NodeStates.Layout.Name(validator.Ordinal)) {
 				return true
 			}
-		// The chain keeps a tombstoned validator's staking record forever. Count that validator as failed only in a
-		// replace operation, or every later scale-up would count as a repair.
+		// The chain keeps a tombstoned validator's staking record forever, so that validator still appears as leaving
+		// long after it was replaced. If it always counted as failed, a later scale-up would look like its replacement,
+		// and would skip the rule. So count it only in a replace operation.
 		case validator.StakingRecord.Status != chain.Tombstoned || operation.Get(m.Operation).Replaces():
 			failed++
 		}
@@ -132,9 +133,12 @@ func (m SetChange) CheckBeforeStaking() error {
 		remedy.New("the new pods keep running without a stake: move them, or %s", remedy.ChooseCount.WithText("undo the change")))
 }
 
-// checkSurvival returns an error if the chain with the given set would not survive the loss of one failure domain, and
-// less of the voting power would keep signing after that loss than without the change. alternative tells the user what
-// to do instead.
+// checkSurvival returns an error if both of the following are true:
+//   - The chain with the given set would not survive the loss of one failure domain.
+//   - The change makes that worse: a smaller share of the voting power would keep signing after the loss than it would
+//     now.
+//
+// alternative tells the user what to do instead.
 func (m SetChange) checkSurvival(set domains.Placement, alternative remedy.Advice) error {
 	kind := m.Network.Spec.Safety.Survive
 	before, after := m.Census.PlacementIgnoringMissedVotes().DistributionBy(kind), set.DistributionBy(kind)

@@ -13,7 +13,8 @@ import (
 )
 
 // If spec.workload.template names a StatefulSet, Rollcall creates the StatefulSet of each new validator as a copy of
-// it. This file checks that a validator does not start with an image or a pod template that cannot work.
+// it. That StatefulSet is called the copy source below, and "template" always means a pod template. This file checks
+// that a validator does not start with an image or a pod template that cannot work.
 
 // CheckStartTemplate returns an error if the StatefulSet of one of the given validators must not be started or created
 // now. That is the case if its image is for a future upgrade or from before a past upgrade. It is also the case if a
@@ -22,7 +23,7 @@ func CheckStartTemplate(vnet *v1alpha1.ValidatorNetwork, states *workload.NodeSt
 	if states.CopySourceImage == "" || guardswitch.DisabledByTest("staged-copy") {
 		return nil
 	}
-	nodesOfCopiedSet := slices.DeleteFunc(states.ExpectedValidators(),
+	copySourceNodes := slices.DeleteFunc(states.ExpectedValidators(),
 		func(ordinal int) bool { return states.Layout.StatefulSetName(ordinal) != vnet.Spec.Workload.Template })
 	runningImages := map[string]bool{}
 	for _, pod := range states.Pods() {
@@ -33,7 +34,7 @@ func CheckStartTemplate(vnet *v1alpha1.ValidatorNetwork, states *workload.NodeSt
 		// Without an image, the validator has no StatefulSet yet, and would get a copy.
 		if image == "" {
 			set, image = vnet.Spec.Workload.Template, states.CopySourceImage
-			if rollout.NewPlanner(vnet, states).HasFailedTemplate(nodesOfCopiedSet...) {
+			if rollout.NewPlanner(vnet, states).HasFailedTemplate(copySourceNodes...) {
 				return fault.New(fault.Refused, "%s cannot be started: a validator did not sign with the pod template that it would get from StatefulSet %s",
 					states.Layout.DisplayName(ordinal), set).
 					WithAdvice("%s, then %s", remedy.FixTemplate.WithText("fix or revert that pod template"), remedy.RunCommandAgain)
@@ -58,14 +59,17 @@ func CheckStartTemplate(vnet *v1alpha1.ValidatorNetwork, states *workload.NodeSt
 	return nil
 }
 
-// CheckIncomingTemplateDeployed returns an error if a validator whose consensus key moves here from another network
-// would get a pod template that is not deployed yet. That validator would be the first to test the template, and the
-// move of a key cannot be rolled back.
+// CheckIncomingTemplateDeployed is the check for a validator whose consensus key moves here from another
+// ValidatorNetwork. It returns an error if that validator has no StatefulSet yet, and the copy source has a change of
+// its pod template that is not deployed to its own pods.
+//
+// The validator's new StatefulSet would include that change, so the validator would be the first to test it. If the
+// test failed, the move of the key could not be rolled back.
 func CheckIncomingTemplateDeployed(vnet *v1alpha1.ValidatorNetwork, states *workload.NodeStates, ordinal int) error {
-	copiedSetHasUndeployedTemplate := func(o int) bool {
+	isOutdatedInCopySource := func(o int) bool {
 		return states.Layout.StatefulSetName(o) == vnet.Spec.Workload.Template && states.ByOrdinal[o].IsOutdated
 	}
-	if states.ByOrdinal[ordinal].TemplateImage != "" || !slices.ContainsFunc(states.ExpectedValidators(), copiedSetHasUndeployedTemplate) {
+	if states.ByOrdinal[ordinal].TemplateImage != "" || !slices.ContainsFunc(states.ExpectedValidators(), isOutdatedInCopySource) {
 		return nil
 	}
 	return fault.New(fault.Refused, "%s would get the pending pod template of StatefulSet %s, with which no validator has signed",

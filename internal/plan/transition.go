@@ -31,9 +31,13 @@ func FinishCommand(kind v1alpha1.TransitionKind, name string) remedy.Command {
 // removed since. A shared StatefulSet keeps its pod, but nothing depends on that pod.
 func IsTransitionObsolete(observed *census.Census, ordinal int, pending *v1alpha1.Transition) bool {
 	validator, layout := observed.Get(ordinal), observed.NodeStates.Layout
-	// Only two kinds can be obsolete: a transition that needs nothing but a working pod, and a handover (the move of a
-	// key to another signer) whose previous signer has stopped. In any other transition, a key must still stop signing,
-	// or a request to the node must be withdrawn.
+	// Only two kinds of transition can be obsolete:
+	//   - A transition that needs nothing but a working pod.
+	//   - A handover (the move of a key to another signer) within one cluster, whose previous signer has stopped.
+	//     MinSigningHeight, the height from which the new signer may sign, is set only after that stop.
+	//
+	// Any other transition has work left even for a removed validator: a key must still stop signing, or a request to
+	// the node must be withdrawn.
 	previousSignerStopped := pending.Kind == v1alpha1.TransitionHandover && pending.ToCluster == "" && pending.MinSigningHeight > 0
 	unstaked := validator != nil && validator.SetEntry == nil && !validator.IsStaked()
 	removed := unstaked && slices.Contains(layout.ListedRetiredNames(), layout.Name(layout.ValidatorOf(ordinal)))
@@ -80,9 +84,12 @@ func KeyChanged(entry *v1alpha1.RosterEntry, pending *v1alpha1.Transition) bool 
 		entry.Address == pending.ToKey && entry.RemoteSigner == pending.RemoteSigner
 }
 
-// RequireUnjailed returns an error if a validator is jailed after its key has moved or changed. The verification of a
-// key change can miss that: for a validator outside the consensus set, it only requires that the node has the key and
-// is synced. change completes the message "the key of NAME ...".
+// RequireUnjailed returns an error if a validator is jailed after its key has moved or changed.
+//
+// The normal verification of a key change does not notice that. A jailed validator is outside the consensus set, so the
+// verification expects no signatures, and passes once the node has the key and is synced.
+//
+// change completes the message "the key of NAME ...".
 func RequireUnjailed(observed *census.Census, ordinal int, change string) error {
 	if validator := observed.Get(ordinal); validator == nil || validator.StakingRecord.Status != chain.Jailed {
 		return nil
@@ -91,8 +98,8 @@ func RequireUnjailed(observed *census.Census, ordinal int, change string) error 
 		WithAdvice("do not start the previous signer again; run: %s", remedy.Unjail(observed.NodeStates.Layout.Name(ordinal)))
 }
 
-// IsAwaitingKey reports whether a validator waits for a handover from another network. The other network still has its
-// key, and its node in this network runs with a temporary key.
+// IsAwaitingKey reports whether a validator waits for its consensus key to move here from another ValidatorNetwork on
+// the same chain. The other network still has its key, and its node in this network runs with a temporary key.
 func IsAwaitingKey(vnet *v1alpha1.ValidatorNetwork, ordinal int) bool {
 	entry := network.RosterEntryOf(vnet, ordinal)
 	return entry != nil && chain.Status(entry.State) == chain.Moved && !entry.RemoteSigner

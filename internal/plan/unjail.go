@@ -117,8 +117,8 @@ func ExternalOnlyDisplacementCheck(observed *census.Census) chain.DisplacementCh
 	}
 }
 
-// FailedJoins counts the operations that have failed to bring a validator into the set, since the last successful
-// operation and since the validator's pod was created.
+// FailedJoins counts the recent operations that have failed to bring a validator into the consensus set. It looks back
+// to the last successful operation or to the creation of the validator's pod, whichever is later.
 //
 // failed counts the operations that waited for the validator's signatures without success. refused counts the
 // operations that were refused between two batches. In that case the validator may have joined, but its signatures were

@@ -55,8 +55,9 @@ type UpgradeSelection struct {
 	Head       int64         // the highest block; 0 if no node responds
 }
 
-// Select returns the upgrade to perform. A past upgrade is selected only if the user specifies its height or an
-// earlier run has started it, because some validators may still be stopped at that height.
+// Select returns the upgrade to perform. That can be an upgrade whose height has passed, because some validators may
+// still be stopped at that height. Such an upgrade is selected only if the user specifies its height, or if an earlier
+// run has started it.
 func (a UpgradeSelection) Select() (chain.Upgrade, error) {
 	isPast := func(u chain.Upgrade) bool { return u.Height > 0 && (a.Head == 0 || a.Head >= u.Height) }
 	switch {

@@ -141,12 +141,14 @@ func (u *NodeStates) NodesOf(validators roster.Ordinals) roster.Ordinals {
 	return u.Layout.NodesOf(validators).Without(slices.DeleteFunc(u.Layout.AuxiliaryNodes(), func(ordinal int) bool { return u.ByOrdinal[ordinal].ExpectsPod }))
 }
 
-// WouldSuspendPin reports whether restarting a node with the given revision would endanger another pod of its
-// StatefulSet.
+// WouldSuspendPin reports whether restarting a node with the given revision would lift its StatefulSet's pin while
+// another pod still needs that pin. A pin is the OnDelete strategy that Rollcall sets so that every recreated pod gets
+// the newest revision.
 //
-// A pinned StatefulSet has the OnDelete strategy, so that no pod is recreated from the older current revision. To give
-// that older revision to one node, Rollcall must suspend the pin. Another pod that was lost meanwhile would then get
-// the older revision too, which it must not run again.
+// Suppose that validator-0 runs the new revision, and validator-1 is to be restarted with the old one,
+// status.currentRevision. Kubernetes creates a pod from the old revision only without OnDelete, so Rollcall must lift
+// the pin during that restart. If the pod of validator-0 is lost at that moment, it also comes back with the old
+// revision, which it must not run again.
 func (u *NodeStates) WouldSuspendPin(ordinal int, revision string) bool {
 	if state := u.ByOrdinal[ordinal]; state.OnDeleteReason != OnDeleteForPin || revision == state.TemplateRevision || revision != state.CurrentRevision {
 		return false

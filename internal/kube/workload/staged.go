@@ -23,9 +23,11 @@ import (
 // templates as revisions, and stores a template change without deploying it.
 //
 // An edit of a Deployment's template restarts its pod, so Workloads.Apply only stages the change: it stores the change
-// in an annotation until the next restart. spec.paused cannot be used instead. A Deployment that is paused during a
-// restart scales its ReplicaSet up again while the old pod is still terminating, so two pods would run with the same
-// key.
+// in an annotation until the next restart.
+//
+// Pausing the Deployment with spec.paused would not be safe. Suppose that it is paused during a restart, while the old
+// pod is still terminating. Its controller then scales the ReplicaSet up again, and two pods run with the same
+// consensus key.
 
 // StagedAnnotation of a Deployment holds a change of the pod template that is not deployed yet. Rollcall can deploy it
 // when it next restarts the pod.
@@ -40,7 +42,8 @@ const deploymentRevisionPrefix = "deployment/"
 
 // stagedChange is the value of StagedAnnotation.
 type stagedChange struct {
-	// FromRevision is the revision that Patch changes. Another writer's edit of the template discards the change.
+	// FromRevision is the revision that Patch changes. If another client edits the Deployment's pod template, the
+	// revision no longer matches, and the staged change is ignored.
 	FromRevision string `json:"from"`
 	// Patch is a strategic merge patch. Storing a whole template would lose the fields that a newer API server has and
 	// this client does not know.

@@ -18,9 +18,9 @@ import (
 // status.updateRevision, the revision of the pod template.
 //
 // Rollcall pauses rollouts with a partition above every ordinal, because the StatefulSet controller checks readiness
-// and not signatures. It switches to OnDelete while pods must get the template. If OnDelete stays after a restart, the
-// StatefulSet is called pinned: a lost pod then cannot return to the previous revision. Rollcall never changes an
-// OnDelete that the user chose.
+// and not signatures. Rollcall switches to OnDelete while a recreated pod must get the newest template. It may leave
+// OnDelete in place after a restart, so that a lost pod cannot return to the previous revision. Such a StatefulSet is
+// called pinned. Rollcall never changes an OnDelete that the user chose.
 
 // pausePartition is a partition above the ordinal of every validator.
 const pausePartition = 1000
@@ -76,7 +76,8 @@ func onDeleteReasonOf(set *appsv1.StatefulSet) OnDeleteReason {
 	writers := fieldmanager.Writers(set.ManagedFields, "spec", "updateStrategy", "type")
 	annotated := OnDeleteReason(set.Annotations[OnDeleteAnnotation])
 	choseOnDelete := func(w fieldmanager.Writer) bool {
-		// These tools copy the live value of an ignored field into their apply, and so become its manager.
+		// If Flux or Argo CD is configured to ignore a field, it copies the field's live value into its apply. It then
+		// becomes a manager of the field, although the value OnDelete came from Rollcall.
 		copiedLiveValue := annotated != "" && (w.Name == fieldmanager.Flux || w.Name == fieldmanager.ArgoCD)
 		return w.Kind != fieldmanager.KindRollcall && !copiedLiveValue
 	}
@@ -100,8 +101,11 @@ func isRolledOut(set *appsv1.StatefulSet) bool {
 }
 
 // rolledOutSincePin reports whether all pods of a pinned StatefulSet have reached a newer revision than the one from
-// before the pin. Unlike isRolledOut, it is true even if the template has been edited again since. The pin has then
-// served its purpose, and keeping OnDelete would only give that untested template to every recreated pod.
+// before the pin.
+//
+// Suppose that the pin protects the update from revision A to B. All pods reach B, and a user then edits the template
+// to C. isRolledOut is false, because no pod has C. But the pin is no longer needed, because no pod can return to A.
+// Keeping OnDelete would only give the untested revision C to every recreated pod. So this function returns true.
 func rolledOutSincePin(set *appsv1.StatefulSet) bool {
 	return hasAdvancedSincePin(set) && isStatusCurrent(set) && set.Status.CurrentReplicas == set.Status.Replicas
 }

@@ -17,7 +17,7 @@ import (
 
 // templatePatch returns the patch that applies an update's image, halt height and volume to the current template; nil
 // if that changes nothing.
-func templatePatch(set *appsv1.StatefulSet, plan Update) map[string]any {
+func templatePatch(set *appsv1.StatefulSet, update Update) map[string]any {
 	node, pod := templateNodeContainer(set), map[string]any{}
 	spec := &set.Spec.Template.Spec
 	for field, all := range map[string][]corev1.Container{"initContainers": spec.InitContainers, "containers": spec.Containers} {
@@ -25,11 +25,11 @@ func templatePatch(set *appsv1.StatefulSet, plan Update) map[string]any {
 		for _, c := range all {
 			container := map[string]any{"name": c.Name}
 			// Other containers, such as one that prepares the volume, often run the same binary.
-			if plan.Image != "" && plan.Image != node.Image && c.Image == node.Image {
-				container["image"] = plan.Image
+			if update.Image != "" && update.Image != node.Image && c.Image == node.Image {
+				container["image"] = update.Image
 			}
-			if plan.changesHaltHeight(node) && c.Name == node.Name {
-				container["env"] = haltPatch(node, plan)
+			if update.changesHaltHeight(node) && c.Name == node.Name {
+				container["env"] = haltPatch(node, update)
 			}
 			if len(container) > 1 {
 				changed = append(changed, container)
@@ -37,8 +37,8 @@ func templatePatch(set *appsv1.StatefulSet, plan Update) map[string]any {
 			}
 		}
 	}
-	if plan.Volume != nil {
-		pod["volumes"] = []*corev1.Volume{plan.Volume}
+	if update.Volume != nil {
+		pod["volumes"] = []*corev1.Volume{update.Volume}
 	}
 	if len(pod) == 0 {
 		return nil
@@ -48,17 +48,17 @@ func templatePatch(set *appsv1.StatefulSet, plan Update) map[string]any {
 
 // baseTemplate returns the patch that replaces the whole template with that of the update's BaseRevision, changed to
 // the update's image and halt height. It returns nil if the update has no BaseRevision.
-func (w *statefulSet) baseTemplate(ctx context.Context, plan Update) (template map[string]any, _ error) {
-	if plan.BaseRevision == "" {
+func (w *statefulSet) baseTemplate(ctx context.Context, update Update) (template map[string]any, _ error) {
+	if update.BaseRevision == "" {
 		return template, nil
 	}
-	raw, err := revisionPatch(ctx, w.clients, plan.BaseRevision)
+	raw, err := revisionPatch(ctx, w.clients, update.BaseRevision)
 	if err != nil {
 		return nil, err
 	}
 	var typed corev1.PodTemplateSpec
 	if err := errors.Join(json.Unmarshal(raw, &typed), utiljson.Unmarshal(raw, &template)); err != nil {
-		return nil, fault.New(fault.Config, "ControllerRevision %s contains an invalid pod template", plan.BaseRevision).Wrap(err)
+		return nil, fault.New(fault.Config, "ControllerRevision %s contains an invalid pod template", update.BaseRevision).Wrap(err)
 	}
 	node := nodeContainer(typed.Annotations, typed.Spec.Containers)
 	pod, _ := template["spec"].(map[string]any)
@@ -66,12 +66,12 @@ func (w *statefulSet) baseTemplate(ctx context.Context, plan Update) (template m
 		containers, _ := pod[field].([]any)
 		for _, item := range containers {
 			container, _ := item.(map[string]any)
-			if plan.Image != "" && container["image"] == node.Image {
-				container["image"] = plan.Image
+			if update.Image != "" && container["image"] == node.Image {
+				container["image"] = update.Image
 			}
-			if plan.changesHaltHeight(node) && container["name"] == node.Name {
+			if update.changesHaltHeight(node) && container["name"] == node.Name {
 				env, _ := container["env"].([]any)
-				container["env"] = withHaltHeight(env, node, plan)
+				container["env"] = withHaltHeight(env, node, update)
 			}
 		}
 	}

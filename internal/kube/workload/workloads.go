@@ -38,21 +38,21 @@ type Workloads interface {
 	List(ctx context.Context) (*NodeStates, error)
 	// ScaleTo scales the workloads so that exactly the pods of NodeStates.ValidatorsAfterScaling(desired) run. It
 	// reports whether it changed anything.
-	ScaleTo(ctx context.Context, desired roster.Ordinals, c WriteAuth) (changed bool, err error)
+	ScaleTo(ctx context.Context, desired roster.Ordinals, auth WriteAuth) (changed bool, err error)
 	// DryRunScale checks by a server-side dry run that RBAC and admission control would allow ScaleTo.
 	DryRunScale(ctx context.Context, desired roster.Ordinals) error
 	// Apply changes pod templates and update strategies, with one write for each StatefulSet. If several updates are
 	// for the same StatefulSet, only the first is applied. It returns each template's new revision, by the Ordinal of
 	// its update.
-	Apply(ctx context.Context, updates []Update, c WriteAuth) (revisions map[int]string, err error)
+	Apply(ctx context.Context, updates []Update, auth WriteAuth) (revisions map[int]string, err error)
 	// Recreate replaces pods so that the new pods get the given revisions. NodeState.CanCreateRevision must be true for
 	// each revision. The caller verifies the result, because another writer may interfere.
-	Recreate(ctx context.Context, pods []Replacement, c WriteAuth) error
+	Recreate(ctx context.Context, pods []Replacement, auth WriteAuth) error
 	// TemplateImage returns the image of the node container in a validator's pod template.
 	TemplateImage(ctx context.Context, ordinal int) (string, error)
 	// SetRunning starts or stops the pod of a node that has a StatefulSet or a Deployment of its own,
 	// whichever tool manages that workload.
-	SetRunning(ctx context.Context, ordinal int, running bool, c WriteAuth) error
+	SetRunning(ctx context.Context, ordinal int, running bool, auth WriteAuth) error
 	// DryRunRestart asks the API server whether it would let this run restart a pod.
 	DryRunRestart(ctx context.Context, p *corev1.Pod) error
 	// WatchPods returns a channel that signals pod changes until ctx ends. Use it only to poll earlier: a watch may end
@@ -68,8 +68,9 @@ type WriteAuth struct {
 	CheckLock func(context.Context) error
 	// Network is the name of the run's ValidatorNetwork; see NetworkAnnotation.
 	Network string
-	// CopySourceImage is the NodeStates.CopySourceImage that the caller of ScaleTo has checked. ScaleTo creates no
-	// StatefulSet if that image has changed since. An empty value accepts any image.
+	// CopySourceImage is the chain node's image in the StatefulSet that ScaleTo copies for new validators, as the
+	// caller saw it in NodeStates.CopySourceImage. ScaleTo creates no StatefulSet if that StatefulSet now has another
+	// image. An empty value accepts any image.
 	CopySourceImage string
 
 	holdGitOps bool // a scale also sets HoldAnnotation, so that a GitOps tool cannot restore the replicas
@@ -150,13 +151,15 @@ type NodeState struct {
 	HasUnobservedChange bool
 	// IsRolloutPaused is true if a change of the pod template restarts no pod.
 	IsRolloutPaused bool
-	// OnDeleteReason is why Rollcall has set the OnDelete strategy; empty if it has not. CanUnpin is true if Rollcall
-	// has set OnDelete until all pods are updated (OnDeleteForPin), and they now are.
+	// OnDeleteReason is why Rollcall has set the OnDelete strategy; empty if it has not. The reason OnDeleteForPin,
+	// called a pin, lasts until all pods are updated. CanUnpin is true if there is a pin, and all pods have been
+	// updated.
 	OnDeleteReason OnDeleteReason
 	CanUnpin       bool
 	// RunsCosmovisor is true if Cosmovisor changes the binary at an upgrade.
 	RunsCosmovisor bool
-	// SuggestsCosmovisor is true when only DAEMON_NAME indicates Cosmovisor.
+	// SuggestsCosmovisor is true if the environment variable DAEMON_NAME is the only sign that the node runs
+	// Cosmovisor.
 	SuggestsCosmovisor bool
 	// HaltHeight is the halt height that Rollcall has set in the pod template, or 0.
 	HaltHeight int64

@@ -18,7 +18,7 @@ const (
 	// stallAfterRuns is how often a repair runs with unchanged inputs (see identifyRepair) before it counts as stalled.
 	stallAfterRuns = 2
 	// deferralPeriod is how long a stalled repair is postponed if its last run was slow. Each run holds the network's
-	// lock, so without this pause a user could hardly start an operation.
+	// lock. If slow runs followed each other without a pause, the lock would rarely be free for a user's operation.
 	deferralPeriod = 10 * time.Minute
 
 	// The backoff starts at firstBackoff, and doubles with each run up to maxBackoff.

@@ -10,8 +10,10 @@ import (
 // This file limits the number of validators that one repair may change.
 
 // exceedsBudget reports whether a repair changes more validators than Options.MaxChanges allows. missingPods are the
-// pods that it starts for a chain without a quorum. Those of the consensus set do not count, because their start moves
-// no stake, and the chain stays halted without them. A budget of 0 allows no change at all.
+// pods that the repair starts for a chain without a quorum.
+//
+// A missing pod does not count as a change if its validator is in the consensus set: starting it moves no stake, and
+// the chain stays halted without it. This exception does not apply if MaxChanges is 0, which allows no change at all.
 func (f *finder) exceedsBudget(changes int, missingPods roster.Ordinals) bool {
 	for _, ordinal := range missingPods {
 		entry := network.RosterEntryOf(f.vnet, ordinal)

@@ -139,8 +139,8 @@ func Find(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, options Opti
 		f.Repair, f.BlockedReason = nil, remedy.New("StatefulSet %s has no replica; to start it again, run %s",
 			vnet.Spec.Workload.StatefulSet, remedy.Scale(f.TargetCount))
 	}
-	// These checks come last, because the first difference becomes the condition's reason. A network with only
-	// these differences still works.
+	// The first difference in the report becomes the reason of the Drifted condition. The following differences are the
+	// least serious, because the network still works with them, so they are added last.
 	f.reportKeyMismatches()
 	f.reportFollowers()
 	f.reportRestartFailures()
@@ -245,8 +245,10 @@ func needsResumption(op *v1alpha1.Operation) bool {
 }
 
 // FindWithoutChain is the counterpart of Find for a chain that cannot be queried. It reports only the work that must
-// continue nevertheless; ok is false if there is no such work. Such work can be the very reason why no node responds:
-// the previous binary can fail to start at an upgrade height, or the only node can be in the middle of a restart.
+// continue nevertheless; ok is false if there is no such work.
+//
+// Waiting for the chain could take forever, because the unfinished work can be the reason why no node responds. For
+// example, the previous binary fails to start at an upgrade height, or the only node is in the middle of a restart.
 func FindWithoutChain(vnet *v1alpha1.ValidatorNetwork, options Options) (report Report, ok bool) {
 	f := &finder{vnet: vnet, options: options, Report: Report{TargetCount: int(network.TargetCount(vnet, network.CountInputs{}))}}
 	if op := vnet.Status.LastOperation; needsResumption(op) && operation.Get(op.Type).WaitsForHeight && vnet.Spec.Drift.Policy != v1alpha1.DriftReport {

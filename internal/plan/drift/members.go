@@ -19,7 +19,8 @@ import (
 const (
 	// OrderChanged means that an edit of spec.retired or spec.workload.names contradicts status.members.
 	OrderChanged Kind = "OrderChanged"
-	// OrderContradicted means that status.members is not recorded yet, and the spec does not match the chain.
+	// OrderContradicted means that status.members is not recorded yet, and the spec selects other validators than those
+	// that have a stake on the chain.
 	OrderContradicted Kind = "OrderContradictsChain"
 )
 

@@ -80,9 +80,11 @@ func (f *finder) reportRequestedWork() (next *Repair) {
 
 // runsBeforeSetRepair reports whether unfinished requested work runs before the repair of the validator set.
 //
-// An upgrade always runs first. Otherwise, on a halted chain the repair goes first, because nothing can be verified
-// until the pods are back. If the requested work was refused last time, the repair goes first too, because it may
-// restore the voting power that the work needs.
+// An upgrade always runs first. Other requested work also runs first, except in two cases:
+//   - The chain is halted. The requested work cannot be verified without blocks, so the repair must first bring the
+//     missing pods back.
+//   - The requested work was refused last time, and the repair need not wait for a backoff. The repair may restore the
+//     voting power that the requested work needs.
 func (f *finder) runsBeforeSetRepair(requested *Repair) bool {
 	if f.Repair == nil || operation.Get(requested.Operation).WaitsForHeight {
 		return true

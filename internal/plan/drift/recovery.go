@@ -31,8 +31,10 @@ func (f *finder) reportDivergence(validator *census.Validator, name string) bool
 }
 
 // reportHaltHeight reports nodes that lack the halt height from spec.upgrades, or still have a halt height that was
-// canceled. beforeUpgrade is true if the correction must precede the next upgrade, because the halt height is not above
-// that upgrade's height. repairable is true if a rolling restart can correct the nodes now.
+// canceled.
+//
+// beforeUpgrade is true if the nodes must be corrected before the next upgrade starts. That is the case if the halt
+// height is at or below the upgrade's height. repairable is true if a rolling restart can correct the nodes now.
 func (f *finder) reportHaltHeight() (beforeUpgrade, repairable bool) {
 	if f.observed == nil {
 		return false, false
@@ -42,8 +44,8 @@ func (f *finder) reportHaltHeight() (beforeUpgrade, repairable bool) {
 	if change.Empty() && tooLateErr == nil {
 		return false, false
 	}
-	observation, action := fmt.Sprintf("lacks halt height %d in a pod or a pod template",
-		max(change.Height, change.AbandonedHeight)), remedy.Text("repair: set it, and restart one validator at a time")
+	observation := fmt.Sprintf("lacks halt height %d in a pod or a pod template", max(change.Height, change.AbandonedHeight))
+	action := remedy.Text("repair: set it, and restart one validator at a time")
 	switch {
 	case tooLateErr != nil:
 		action = remedy.Text("repair: remove it from the other validators, because too little time is left")

@@ -121,7 +121,9 @@ func (f *finder) desiredIsNewer(request network.DesiredCount) bool {
 		return false // no count was requested
 	}
 	if lastSetReplicas, ok := workload.LastSetReplicas(f.observed.NodeStates.SharedStatefulSet); ok && f.vnet.Status.Wanted > 0 {
-		return f.layout.ValidatorCountForReplicas(lastSetReplicas) != int(desired) // if Rollcall has applied this count, the scaling came later
+		// If Rollcall has already scaled the StatefulSet to the desired count, another client has changed the replicas
+		// after that. The desired count is then the older change.
+		return f.layout.ValidatorCountForReplicas(lastSetReplicas) != int(desired)
 	}
 	// An annotation has the lock token of the last run that scaled the StatefulSet. If that run already applied the
 	// desired count, another client has changed the replicas since.
@@ -162,9 +164,12 @@ func (f *finder) keepsQuorum() bool {
 	return current.HasQuorum() && quorum.Power{Total: current.Total + entering.Total, Live: current.Live + entering.Live}.HasQuorum()
 }
 
-// replaceablePowerAwaitingUpgrade returns the power of the ready validators that cannot sign, because a started upgrade
-// has not replaced their pods. It returns 0 if the chain cannot resume without them. Restored pods would then be of no
-// use, and they would get the new binary below the upgrade's height.
+// replaceablePowerAwaitingUpgrade returns the power of the validators that look live, but cannot sign: their pods are
+// ready, but still have the binary from before a started upgrade. keepsQuorum subtracts this power. If no quorum is
+// left, a repair restores the pods that were scaled away, so that they sign instead.
+//
+// The result is 0 if all other validators together have no quorum. Restoring pods cannot end the halt in that case, and
+// the restored pods would get the new binary while they are still below the upgrade's height.
 func (f *finder) replaceablePowerAwaitingUpgrade() (power int64) {
 	for _, validator := range f.observed.Validators {
 		state := f.observed.NodeStates.ByOrdinal[validator.Ordinal]
@@ -191,9 +196,10 @@ func LastSuccessfulCount(vnet *v1alpha1.ValidatorNetwork) int {
 	return 0
 }
 
-// isScaledToZero reports whether a user has scaled the whole chain to zero, for example to suspend or reset it. That
-// requires a network without other nodes to query, such as sentries or spec.chain.witnesses. A node that still responds
-// must then be in a terminating pod.
+// isScaledToZero reports whether a user has scaled the whole chain to zero, for example to suspend or reset it.
+//
+// The result is true only if the network has no other nodes to query, such as sentries or spec.chain.witnesses. If the
+// chain has responded nevertheless, the response came from a validator's pod that is still terminating.
 func (f *finder) isScaledToZero() bool {
 	states := f.observed.NodeStates
 	return states.SharedStatefulSet != nil && workload.Replicas(states.SharedStatefulSet) == 0 &&

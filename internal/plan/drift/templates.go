@@ -19,8 +19,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// commitApplyTime is how long a GitOps tool may take to apply the other objects of a Git commit, such as the
-// spec.upgrades entry for a new image.
+// commitApplyTime is how long a GitOps tool may take to apply all objects of a Git commit. One commit may put a new
+// image into a pod template, and add the entry of spec.upgrades for that image. If the template arrives first, it looks
+// like an ordinary change. So a roll waits this long, to avoid deploying the image before its upgrade.
 const commitApplyTime = 15 * time.Second
 
 // reportPendingTemplates reports pod templates that are not deployed yet. It selects a roll (a rolling restart) if
@@ -40,8 +41,9 @@ func (f *finder) reportPendingTemplates() {
 	}
 	state, blocker := f.rolloutBlocker(outdated)
 	action := cmp.Or(blocker, remedy.Text("repair: roll out to one validator at a time"))
-	// The user has asked for automatic deployment. The field Roll counts here even if the drift policy overrides it,
-	// which makes Rolls return false.
+	// shouldDeploy is true if the user has asked for automatic deployment, whether or not that request takes effect.
+	// Rolls reports only a request that takes effect. For example, it is false if spec.drift.roll is set under the
+	// drift policy "report".
 	shouldDeploy := f.vnet.Spec.Drift.Roll || f.vnet.Spec.Drift.Rolls()
 	var advice remedy.Advice
 	if state == network.RolloutBlocked || shouldDeploy && state == network.RolloutStaged {
@@ -135,7 +137,8 @@ func (f *finder) rollCommand(nodes roster.Ordinals) remedy.Command {
 }
 
 // templateHasFailed reports whether a validator has failed to sign with the pending template of one of the given nodes.
-// Repeated attempts would get the validator jailed.
+// Such a template is not deployed again automatically: the validator would miss blocks in each attempt, until the chain
+// jailed it.
 func (f *finder) templateHasFailed(nodes roster.Ordinals) bool {
 	if guardswitch.DisabledByTest("failed-revisions") {
 		return false

@@ -15,8 +15,8 @@ const TransactionPending = Kind(network.ReasonTransactionPending)
 func (f *finder) reportTransactions() {
 	for _, ordinal := range network.ValidatorsWithTxInFlight(f.vnet) {
 		tx := network.InFlightTxOf(f.vnet, ordinal)
-		observation, action := fmt.Sprintf("has %s transaction %s in flight",
-			tx.Kind, tx.Hash), remedy.New("none: runs wait for it up to block %d", tx.Until)
+		observation := fmt.Sprintf("has %s transaction %s in flight", tx.Kind, tx.Hash)
+		action := remedy.New("none: runs wait for it up to block %d", tx.Until)
 		if !tx.Expires && f.observed.Height >= tx.Until {
 			action = remedy.New("not repaired: %s", network.PendingTxAdvice(f.vnet, ordinal))
 		}

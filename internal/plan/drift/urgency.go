@@ -56,8 +56,9 @@ func (f *finder) mayEndHalt(ordinal int, pending *v1alpha1.Transition) bool {
 // finished. It considers the node's own validator, and the validators that have no other connection to the chain than
 // this node.
 func (f *finder) nearsJail(ordinal int, pending *v1alpha1.Transition) bool {
-	// If the chain cannot be queried and the network has a single validator, that validator's node is down. External
-	// validators may be continuing the chain without it, and a run can still bring the node back.
+	// Suppose that no node responds, and the ValidatorNetwork has a single validator. That only shows that this
+	// validator's node is down. Validators that others run may be continuing the chain, so this validator may be
+	// missing blocks. A run can still bring its node back.
 	if f.observed == nil {
 		return len(f.vnet.Status.Roster) <= 1 && !transition.TraitsOf(pending).ChangesKey
 	}

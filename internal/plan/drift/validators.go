@@ -29,7 +29,7 @@ func (f *finder) reportChain() {
 func (f *finder) reportValidator(validator *census.Validator) {
 	name := f.layout.Name(validator.Ordinal)
 	if validator.HasMovedKey() {
-		return // another network manages it
+		return // its key has moved to another ValidatorNetwork, which manages it now
 	}
 	if !f.desired.Has(validator.Ordinal) {
 		f.reportUndesired(validator, name)
@@ -88,7 +88,7 @@ func (f *finder) reportJailed(validator *census.Validator, name string) {
 	case !f.vnet.Spec.Safety.Unjail:
 		f.addForUser(Jailed, name, observation+", and spec.safety.unjail is not set", finding)
 		f.scaleUpBlockers = append(f.scaleUpBlockers, remedy.Text(name+" is jailed"))
-		// Each jailing slashes the stake again, so do not unjail a validator that is likely to fail again.
+	// Each jailing slashes the stake again, so do not unjail a validator that is likely to fail again.
 	case network.IsRevisionFailed(f.vnet, f.observed.NodeStates.ByOrdinal[validator.Ordinal].PodRevision):
 		f.addForUser(Jailed, name, observation+", and its pod has a template that has failed", finding)
 		f.scaleUpBlockers = append(f.scaleUpBlockers, remedy.Text(name+" is jailed"))
