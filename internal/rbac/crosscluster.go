@@ -26,10 +26,10 @@ func CrossClusterGrant(namespace string) (Grant, error) {
 	return newGrant(CrossClusterAccount, namespace, rules, []string{CrossClusterAccount}), err
 }
 
-// CrossClusterRules returns the additional permissions that an operation needs in another cluster: for the chain nodes'
-// RPC, for the PodDisruptionBudgets that block unsafe drains, and for the Job that replaces a node's chain data. In a
-// single cluster, optional parts of Rollcall's installation grant these permissions. The other clusters may have no
-// such installation.
+// CrossClusterRules returns the additional permissions that an operation needs in another cluster: for the chain
+// nodes' RPC, for the PodDisruptionBudgets that block unsafe drains, and for the Job that replaces a node's chain
+// data. In the operation's own cluster, optional parts of Rollcall's installation grant these permissions. Rollcall
+// may not be installed in the other clusters, so the network's Role must grant them there.
 func CrossClusterRules() []rbacv1.PolicyRule {
 	return []rbacv1.PolicyRule{
 		ruleForAllObjects("", "pods/proxy", "get", "create"),

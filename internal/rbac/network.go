@@ -30,7 +30,8 @@ import (
 // ServiceAccounts are the ServiceAccounts of Rollcall's pods. The first ServiceAccount runs the operations that users start.
 var ServiceAccounts = []string{"rollcall", "rollcall-reconcile", "rollcall-watch", "rollcall-restore"}
 
-// The CRD's defaults, for a network that the API server has not stored yet.
+// The CRD's defaults for spec.safety.maxValidators and spec.keys.operatorEntry. They are needed for a network that
+// the API server has not stored yet.
 const (
 	defaultMaxValidators = 16
 	defaultOperatorEntry = "operator.mnemonic"

@@ -22,20 +22,20 @@ const (
 	TypeTask      = "Task"    // manual work, which has no command line
 )
 
-// Command is one action that Rollcall suggests to a user. Create it with a constructor, such as Kubectl. The fields
-// are documented on v1alpha1.RemedyAction, which stores a Command in a status.
+// Command is one action that Rollcall suggests to a user. Create it with a constructor, such as Kubectl.
+// v1alpha1.RemedyAction has the same fields, and stores a Command in a status.
 type Command struct {
-	Type      string            `json:"type"`
-	Name      string            `json:"name,omitempty"`
-	Values    map[string]string `json:"values,omitempty"`
-	Args      string            `json:"args,omitempty"`
-	Pipe      string            `json:"pipe,omitempty"`
-	Context   string            `json:"context,omitempty"`
-	Namespace string            `json:"namespace,omitempty"`
-	Network   string            `json:"network,omitempty"`
-	External  bool              `json:"external,omitempty"`
-	Object    string            `json:"object,omitempty"`
-	ManagedBy string            `json:"managedBy,omitempty"`
+	Type      string            `json:"type"`                // one of the Type constants
+	Name      string            `json:"name,omitempty"`      // the plugin's subcommand, or the name of a task or setting
+	Values    map[string]string `json:"values,omitempty"`    // an operation's parameters
+	Args      string            `json:"args,omitempty"`      // the shell-quoted arguments of any other command, or a task's wording
+	Pipe      string            `json:"pipe,omitempty"`      // the shell command that reads the output
+	Context   string            `json:"context,omitempty"`   // replaces the user's kubeconfig context
+	Namespace string            `json:"namespace,omitempty"` // replaces the user's namespace
+	Network   string            `json:"network,omitempty"`   // replaces the user's ValidatorNetwork
+	External  bool              `json:"external,omitempty"`  // the command is not about the user's network; see WithoutCallerFlags
+	Object    string            `json:"object,omitempty"`    // the kind and name of the object that an edit changes
+	ManagedBy string            `json:"managedBy,omitempty"` // the GitOps tool that manages Object, if any
 }
 
 // The commands that ask the user to repeat the command that has failed. They differ only in their wording.

@@ -2,10 +2,12 @@ package remedy
 
 import "github.com/rollcall-dev/rollcall/internal/operation"
 
-// WithConsentFlagsFrom is for the advice that follows an interrupted command. Some commands in that advice continue the
-// interrupted work, and it returns the advice with flags of the interrupted command copied to them. It copies only the
-// flags with which the user accepted a risk, such as --allow-pause (the chain may stop producing blocks for a moment).
-// It never copies a confirmation such as --yes or --old-is-stopped, which the user must give again.
+// WithConsentFlagsFrom copies flags from an interrupted command to the commands in the advice that continue its work.
+// For example, after "roll --allow-pause" was interrupted, a suggested "roll" gets --allow-pause too.
+//
+// It copies only the flags with which the user accepted a risk, such as --allow-pause (the chain may stop producing
+// blocks for a moment). It never copies a confirmation such as --yes or --old-is-stopped, which the user must give
+// again.
 func (a Advice) WithConsentFlagsFrom(interrupted Command) Advice {
 	return a.MapCommands(func(suggested Command) Advice {
 		mainArgument := suggested.submittedOperation().Command.Argument // the parameter that is the positional argument

@@ -50,7 +50,7 @@ func Unjail(name string) Command { return On(operation.Unjail, name) }
 // Rotate registers the new consensus key of a validator.
 func Rotate(name string) Command { return On(operation.Rotate, name) }
 
-// Handover moves a validator's consensus key to a remote signer or to another network.
+// Handover moves a validator's consensus key to a remote signer, or to another ValidatorNetwork on the same chain.
 func Handover(name string) Command { return On(operation.Handover, name) }
 
 // Scale sets the number of validators.
@@ -90,8 +90,8 @@ func Reinstate(names ...string) Command { return plugin("reinstate", names...) }
 // AddCandidate generates and funds the keys of a new validator.
 func AddCandidate(name string) Command { return plugin("add-candidate", name, "--from", "ACCOUNT") }
 
-// RestoreCandidate runs add-candidate for a validator whose keys already exist. The command then only repeats its edits
-// of the workload.
+// RestoreCandidate is the command add-candidate for a validator whose keys already exist. The command then generates
+// no keys, and only repeats its edits of the workload.
 func RestoreCandidate(name string) Command { return plugin("add-candidate", name) }
 
 // PrintRBAC prints the RBAC objects that Rollcall's Jobs and Workflows need.
@@ -143,8 +143,8 @@ func Adopt() Command { return plugin("adopt") }
 // AdoptDryRun prints which operations work on each node.
 func AdoptDryRun() Command { return plugin("adopt", "--dry-run") }
 
-// PauseRollouts configures a network's StatefulSets so that a new pod template restarts no pod. It adopts no
-// non-validator nodes.
+// PauseRollouts configures a network's StatefulSets so that a new pod template restarts no pod. It uses the command
+// adopt, with a flag that keeps it from also adopting non-validator nodes.
 func PauseRollouts() Command { return plugin("adopt", "--pause-rollouts", "--no-followers") }
 
 // AdoptSpare adopts a chain node that is not a validator yet, but can be staked later.

@@ -37,8 +37,8 @@ func placementOf(vnet *v1alpha1.ValidatorNetwork) *placement {
 	specAssignsClusters := spec.Default != "" ||
 		slices.ContainsFunc(vnet.Spec.Workload.Nodes, func(node v1alpha1.NodeSpec) bool { return node.Cluster != "" }) ||
 		slices.ContainsFunc(vnet.Spec.Workload.Followers, func(f v1alpha1.FollowerSpec) bool { return f.Cluster != "" })
-	// The status can still name a cluster after all validators were moved there and the assignments were removed from
-	// the spec. Such a network counts as a single-cluster network again.
+	// Suppose that a user has moved all validators to one cluster, and has then removed the assignments from the spec.
+	// status.roster still names that cluster, but the network counts as a single-cluster network again.
 	if !specAssignsClusters && len(clustersInUse) <= 1 {
 		return nil
 	}
@@ -134,10 +134,13 @@ func (l Layout) ClusterOfStatefulSet(name string) string {
 	return ""
 }
 
-// ToleratesUnreachableCluster reports whether operations are allowed to continue although a chain node's cluster is unreachable.
-// That is true for a follower (a non-validator node, such as a sentry). It is also true for a validator that has left
-// the chain, and that is retired or is no longer among the validators that should be staked (the members). A lost
-// cluster therefore stops blocking operations once its validators are replaced.
+// ToleratesUnreachableCluster reports whether operations may continue although a chain node's cluster is unreachable.
+// That is true for a follower (a non-validator node, such as a sentry). For a validator, both of these must be true:
+//   - It has left the chain: it has no stake, no voting power and no unfinished restart.
+//   - It is not meant to return: a user has removed it by name, or it is not among the validators that should be
+//     staked.
+//
+// A lost cluster therefore stops blocking operations once its validators are replaced.
 func (l Layout) ToleratesUnreachableCluster(ordinal int) bool {
 	if IsFollower(ordinal) {
 		return l.IsMultiCluster()

@@ -82,8 +82,8 @@ func LayoutOf(vnet *v1alpha1.ValidatorNetwork) Layout {
 func (l Layout) Cosmovisor() *bool { return l.cosmovisor }
 
 // RetiredNames returns the retired validators: those that a user has removed by name, and that must stay out of the
-// network. The list is spec.retired. Applying a manifest that lacks the field can erase it, and the copy in
-// status.retired is then used.
+// network. The list is spec.retired. Applying a manifest that lacks spec.retired can erase that field, so
+// status.retired has a copy, which is used if the field is absent.
 func RetiredNames(vnet *v1alpha1.ValidatorNetwork) []string {
 	if vnet.Spec.Retired != nil {
 		return vnet.Spec.Retired
@@ -166,11 +166,11 @@ func (l Layout) PodName(ordinal int) string {
 	return PodName(l.statefulSetPattern, ordinal)
 }
 
-// ExpandPlaceholders replaces {name}, {pod}, {ordinal}, {id} and {namespace} in a template. {id} is the ordinal plus one
+// ExpandPlaceholders replaces {name}, {pod}, {ordinal}, {id} and {namespace} in a pattern. {id} is the ordinal plus one
 // in three digits (001 for ordinal 0), as in Pocket Network's LocalNet.
-func (l Layout) ExpandPlaceholders(template string, ordinal int) string {
+func (l Layout) ExpandPlaceholders(pattern string, ordinal int) string {
 	// This runs for each RPC endpoint on every poll, so it avoids strings.Replacer, which is slow to build.
-	parts := strings.Split(template, "{")
+	parts := strings.Split(pattern, "{")
 	for i, part := range parts[1:] {
 		parts[i+1] = "{" + part
 		if name, rest, closed := strings.Cut(part, "}"); closed {

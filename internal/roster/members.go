@@ -28,7 +28,7 @@ func Members(vnet *v1alpha1.ValidatorNetwork) []string {
 	for _, entry := range vnet.Status.Roster {
 		switch name := rosterEntryName(vnet, entry); {
 		case slices.Contains(vnet.Spec.Retired, name) || slices.Contains(vnet.Status.Retired, name): // never a member
-		case hasStake(entry) || chain.Status(entry.State) == chain.Moved: // Moved: another network runs the validator's key now
+		case hasStake(entry) || chain.Status(entry.State) == chain.Moved: // Moved: another ValidatorNetwork runs the key now
 			staked = append(staked, name)
 		default:
 			others = append(others, name)
@@ -39,9 +39,11 @@ func Members(vnet *v1alpha1.ValidatorNetwork) []string {
 	return all[:min(count, len(all))]
 }
 
-// HasSetValidatorCount reports whether an operation of any Rollcall release has set the network's validator count. The
-// evidence is a successful scaling operation in the history, or a count that Rollcall itself has written, in
-// status.manifests.
+// HasSetValidatorCount reports whether an operation of any Rollcall release has set the network's validator count.
+// Either of these shows it:
+//   - The history has a successful scaling operation.
+//   - status.manifests, which lists the count that each client has written to the spec, has an entry for Rollcall
+//     itself.
 func HasSetValidatorCount(vnet *v1alpha1.ValidatorNetwork) bool {
 	hasSetCount := func(op v1alpha1.Operation) bool {
 		return op.Phase == v1alpha1.OperationSucceeded &&
@@ -193,9 +195,11 @@ func (l Layout) IsRetiredOrSkipped(ordinal int) bool {
 
 // ValidatorCountForReplicas converts the replica count of the shared StatefulSet into a number of validators.
 //
-// Retired validators never count. A skipped validator normally does not count, because its pod exists only to fill the
-// gap: a StatefulSet cannot omit an ordinal. Replicas beyond the last member, however, are a request for more
-// validators. Skipped validators are the first to join in that case, so they count too.
+// Retired validators never count. Skipped validators count only if the replicas reach beyond the last member. For
+// example, with the members 0, 1 and 3:
+//   - 4 replicas mean 3 validators. Pod 2 exists only because a StatefulSet cannot omit an ordinal.
+//   - 5 replicas mean 5 validators. Pod 4 is a request for a new validator, and validator 2 must join before
+//     validator 4.
 func (l Layout) ValidatorCountForReplicas(replicas int) int {
 	var pods Ordinals
 	for ordinal := l.firstOrdinal; ordinal < l.firstOrdinal+replicas; ordinal++ {
@@ -212,8 +216,8 @@ func (l Layout) ValidatorCountForReplicas(replicas int) int {
 
 // withMembers returns a copy of the layout that has the network's members and preferred candidates.
 func (l Layout) withMembers(vnet *v1alpha1.ValidatorNetwork) Layout {
-	// Remembering the members by name is a safety measure. Without it, the members would be the first validators of the
-	// list, and reordering spec.workload.names would change which validators are staked. Only a test can disable it.
+	// Only a test can switch off the recorded members, to show why they are needed. Without them, the first validators
+	// of spec.workload.names would be staked, so reordering that list would change which validators are staked.
 	if guardswitch.DisabledByTest("members-by-name") {
 		return l
 	}

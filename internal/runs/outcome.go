@@ -149,8 +149,9 @@ func parseFailure(message string) Failure {
 	return containerFailure(match[1], exitCode, match[3])
 }
 
-// containerFailure describes a container that has ended with an error. The Failure's Code stays zero unless a step has chosen the exit code.
-// In particular, exit code 2 without a termination message comes from a crash of the Go runtime, and does not mean fault.Config.
+// containerFailure describes a container that has ended with an error. The Failure's Code is set only if a step has
+// chosen the exit code. Exit code 2 is ambiguous: it is fault.Config, but the Go runtime also uses it for a crash.
+// Without a termination message, it counts as a crash.
 func containerFailure(reason string, exitCode int, message string) Failure {
 	reported, isReport := termination.Decode(message)
 	if isReport && reported.ExitCode != fault.OK {

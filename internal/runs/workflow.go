@@ -139,8 +139,9 @@ func (w *Workflows) Submit(ctx context.Context, request Request) (Run, error) {
 		WithAdvice("argo list -n %s", w.namespace)
 }
 
-// requirePrintable returns an error for a parameter value that Argo cannot substitute. Argo quotes a value as a Go string and parses the
-// result as JSON, which lacks some of Go's escapes.
+// requirePrintable returns an error for a parameter value that Argo cannot substitute. Argo quotes a value as a Go
+// string and parses the result as JSON. Go writes some unprintable characters with escapes such as \x01, which are
+// invalid in JSON.
 func requirePrintable(parameters map[string]string) error {
 	for _, name := range slices.Sorted(maps.Keys(parameters)) {
 		if !json.Valid([]byte(strconv.Quote(parameters[name]))) {

@@ -13,13 +13,19 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// This file chooses the pod templates for an upgrade or a recovery from a halt. The nodes restart together, so no
-// template can be tested on one node first. The new image is therefore added to the base revision: the revision that
-// the nodes are known to work with. Other pending changes of the template are left out.
+// This file chooses the pod templates for a chain upgrade, or for a recovery from a halt. A node is a chain node,
+// identified by its ordinal. A revision is one version of a StatefulSet's pod template. A template is pending if a
+// user has edited it, but the pods do not run it yet.
+//
+// In an upgrade or a recovery all nodes restart together, so a pending template cannot be tested on one node first.
+// The new image is therefore added to the base revision, which the nodes are known to work with. For example, the
+// pods run revision A, and a user's new memory limit is pending as revision B. The nodes then get A with the new
+// image, and the memory limit is left out.
 
-// BaseForImage returns the base revision to which image is added for a node. It returns "" if the node gets its current
-// pod template instead. That happens if image is empty or the template already has the image, because the user has then
-// requested that template.
+// BaseForImage returns the base revision to which image is added for a node. It returns "" if the node gets its
+// current pod template instead, which happens in these cases:
+//   - image is empty, or the template already has the image. The user has then requested that template.
+//   - The template is the base revision itself.
 func (f *Planner) BaseForImage(node int, image string) string {
 	state := f.states.ByOrdinal[node]
 	// In a shared StatefulSet, a validator whose ordinal is beyond the replica count has no TemplateRevision. The
@@ -38,8 +44,9 @@ func (f *Planner) IsTemplateUnusable(node int) bool {
 	return network.IsRevisionFailed(f.vnet, template) || UpgradeThatOutdates(f.vnet, template, "") != nil
 }
 
-// RunsProvenTemplate reports whether a node already works with its pod template, as part of an unfinished roll with which
-// a validator has signed. It is false for a template that is older than an upgrade which the StatefulSet has passed.
+// RunsProvenTemplate reports whether a node has already received its pod template in an unfinished rolling restart,
+// and that template is proven: some validator has signed blocks with it. The result is false if the template and the
+// base revision are on different sides of a chain upgrade, for example if only the template has the old binary.
 func (f *Planner) RunsProvenTemplate(node int) bool {
 	state := f.states.ByOrdinal[node]
 	change := network.RolloutOf(f.vnet, state.TemplateRevision)
@@ -55,13 +62,19 @@ type ImageDeployment struct {
 	// Bases maps the revision of each pending template that is left out to the base revision that gets the image
 	// instead.
 	Bases map[string]string
-	// Nodes are all nodes that need the image. Of these, HaltedNodes restart now, NodesBelowHeight still need the
-	// previous binary, and UpgradedNodes already run the new binary and follow the chain.
-	Nodes, HaltedNodes, NodesBelowHeight, UpgradedNodes roster.Ordinals
-	// ChainResumed is true once the chain has produced blocks again. From then on, Image does not overwrite a newer
-	// image in a pod template. StartedByUser is true if a user has started this run; HaltedNodes then get Image even
-	// after the chain has resumed.
-	ChainResumed, StartedByUser bool
+	// Nodes are all nodes that need the image. The next three fields are subsets of Nodes.
+	Nodes roster.Ordinals
+	// HaltedNodes have halted, and restart now.
+	HaltedNodes roster.Ordinals
+	// NodesBelowHeight have not reached the upgrade's height, and so still need the previous binary.
+	NodesBelowHeight roster.Ordinals
+	// UpgradedNodes already run the new binary and follow the chain.
+	UpgradedNodes roster.Ordinals
+	// ChainResumed is true once the chain has produced blocks again. From then on, Image normally replaces only an image
+	// from before the upgrade. It does not overwrite a newer image that a user has put into a pod template.
+	ChainResumed bool
+	// StartedByUser is true if a user has started this run. HaltedNodes then always get Image, even if ChainResumed is true.
+	StartedByUser bool
 	// IsLateCleanup is true if an automatic run finishes an upgrade that was applied before the run began.
 	IsLateCleanup bool
 	// HaltHeightsToRemove are the values of the halt-height setting that are removed from the pod templates.
@@ -91,8 +104,9 @@ func (f *Planner) UpdatesToDeploy(deployment ImageDeployment) (updates []workloa
 	for i := range updates {
 		update, state := &updates[i], f.states.ByOrdinal[updates[i].Ordinal]
 		f.chooseBase(deployment, update)
-		// Remove the halt height only together with the new image. Otherwise a lost pod would pass the height with the
-		// previous binary.
+		// The halt-height setting stops the previous binary at the upgrade's height. Suppose that the template lost the
+		// setting, but kept the previous image. A recreated pod would then run past that height with the previous binary.
+		// So the setting is removed only from a template that has or gets the new image.
 		getsNewBinary := update.Image != "" || deployment.Image == "" || state.TemplateImage == deployment.Image
 		removesHaltHeight := slices.Contains(deployment.HaltHeightsToRemove, state.HaltHeight) ||
 			update.BaseRevision != "" && len(deployment.HaltHeightsToRemove) > 0
@@ -103,27 +117,31 @@ func (f *Planner) UpdatesToDeploy(deployment ImageDeployment) (updates []workloa
 	return slices.DeleteFunc(updates, func(update workload.Update) bool { return update == workload.Update{Ordinal: update.Ordinal} })
 }
 
-// requiredChanges returns whether a node's StatefulSet needs the image, and whether it must be pinned: set to the
-// OnDelete strategy, so that every recreated pod gets the template. writable is false if the StatefulSet is unknown or
-// deleted, or if a Kubernetes operator would revert the image.
+// requiredChanges returns what a node's StatefulSet needs:
+//   - needsImage: its pod template must get deployment.Image.
+//   - needsPin: it must be pinned, that is, set to the OnDelete strategy, so that every recreated pod gets the
+//     template.
+//   - writable: false if it must be skipped, because it is unknown or deleted, or because a Kubernetes operator
+//     manages it and would revert the image.
 func (f *Planner) requiredChanges(deployment ImageDeployment, node int) (needsImage, needsPin, writable bool) {
 	state, halted := f.states.ByOrdinal[node], deployment.HaltedNodes.Has(node)
-	outdated := !deployment.ChainResumed || deployment.StartedByUser && halted ||
+	mayReplaceImage := !deployment.ChainResumed || deployment.StartedByUser && halted ||
 		UpgradeThatOutdates(f.vnet, state.TemplateRevision, state.TemplateImage) != nil
-	needsImage = deployment.Image != "" && state.TemplateImage != deployment.Image && outdated
+	needsImage = deployment.Image != "" && state.TemplateImage != deployment.Image && mayReplaceImage
 	writable = (state.TemplateImage != "" || f.states.SharedStatefulSet != nil && halted) &&
 		(state.Controller == "" || !needsImage)
 	// A node below the upgrade's height still needs the previous binary. Its template may get the image only if a
 	// partition keeps recreating its pod from the previous revision.
 	if deployment.NodesBelowHeight.Has(node) && !f.states.SharesStatefulSet(node) {
-		return needsImage && state.ExpectsPod && state.CurrentRevision != "" &&
-			state.OnDeleteReason == "", false, writable
+		keepsPreviousRevision := state.ExpectsPod && state.CurrentRevision != "" && state.OnDeleteReason == ""
+		return needsImage && keepsPreviousRevision, false, writable
 	}
 	return needsImage, halted || state.ExpectsPod && UpgradeThatOutdatesNextPod(f.vnet, state) != nil, writable
 }
 
-// chooseBase sets update.BaseRevision to an earlier revision if the pending template would otherwise reach pods,
-// although it is untested and no user has requested it.
+// chooseBase keeps an untested pending template, which no user has asked to deploy, from reaching the pods. If the
+// update would let that happen, chooseBase sets update.BaseRevision, so that the update replaces the template with
+// that earlier revision.
 func (f *Planner) chooseBase(deployment ImageDeployment, update *workload.Update) {
 	state, decision, setsOnDelete := f.states.ByOrdinal[update.Ordinal], f.decisionFor(update.Ordinal), update.Strategy == workload.PinTemplate
 	switch {

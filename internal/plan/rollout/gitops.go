@@ -24,9 +24,9 @@ func (f *Planner) GitOpsManagedNodes() (nodes roster.Ordinals) {
 
 // GitOpsAnnotations returns the GitOps annotations that a node's StatefulSet needs.
 //
-// The Hold annotation keeps the GitOps tool from changing the StatefulSet. It is removed once none of the StatefulSet's
-// nodes has a restart or key change in progress. A change that has stalled and waits for a user does not count, because
-// its fix may be a Git commit.
+// The Hold annotation keeps the GitOps tool from changing the StatefulSet. It is removed once none of the
+// StatefulSet's nodes has a transition (a restart or key change) in progress. A transition that has stalled and waits
+// for a user does not keep the annotation: the user's fix may be a Git commit, which the tool must be able to apply.
 func (f *Planner) GitOpsAnnotations(node int) workload.GitOpsAnnotations {
 	state := f.states.ByOrdinal[node]
 	annotations := workload.GitOpsAnnotations{ReportedRevision: state.GitOps.ReportedRevision}
@@ -36,7 +36,9 @@ func (f *Planner) GitOpsAnnotations(node int) workload.GitOpsAnnotations {
 	if f.states.SharedStatefulSet != nil && !roster.IsAuxiliary(node) {
 		annotations.ScaledBy = f.vnet.Name
 	}
-	if onDelete := state.OnDeleteReason == workload.OnDeleteForPin || state.CurrentRevision == ""; onDelete && len(f.vnet.Status.Upgrades) > 0 {
+	// If a lost pod is recreated from the pod template, the tool must not put an image from before the last upgrade there.
+	lostPodGetsTemplate := state.OnDeleteReason == workload.OnDeleteForPin || state.CurrentRevision == ""
+	if lostPodGetsTemplate && len(f.vnet.Status.Upgrades) > 0 {
 		annotations.OutdatedImages = strings.Join(f.vnet.Status.Upgrades[0].PreviousImages, ",")
 	}
 	return annotations
@@ -47,10 +49,12 @@ func (f *Planner) hasActiveTransition(node int) bool {
 	return pending != nil && pending.Stalled == ""
 }
 
-// UpdatesToRestoreGitTemplate returns the update that restores the pod template from Git, after Rollcall has replaced
-// it in a rollback. It does so only if the StatefulSet's partition ensures that no pod gets the restored template.
-// Without the update, the network would show no drift, and the failed commit would seem deployed until the tool's next
-// apply.
+// UpdatesToRestoreGitTemplate returns the update that puts the pod template from Git back after a rollback.
+//
+// Suppose that a commit changes the template from revision A to B. A node fails with B, so Rollcall writes A back.
+// Pods and template now agree, so the network reports no drift. Until the GitOps tool applies B again, the failed
+// commit would seem to be deployed. Writing B back makes the drift visible at once. That is safe only if the
+// StatefulSet's partition keeps every pod at A, so the result is nil without such a partition.
 func (f *Planner) UpdatesToRestoreGitTemplate(node int) []workload.Update {
 	state := f.states.ByOrdinal[node]
 	partitioned := state.ExpectsPod && state.IsRolloutPaused &&

@@ -14,15 +14,19 @@ import (
 // This file chooses the revision for the restart of one node, and the revision to roll back to if the node then fails
 // to sign.
 //
-// A node's proven revision is the revision with which it last worked, and is the usual rollback target. A rollback must
-// not cross a chain upgrade or a data migration. A revision is superseded if it may be unable to open data that a later
-// revision has migrated.
+// A revision is one version of a StatefulSet's pod template. A node's proven revision is the revision with which it
+// last worked, and is the usual rollback target. The base revision is the revision that suits all nodes of a
+// StatefulSet best.
+//
+// A rollback must not cross a chain upgrade or a data migration. If the binary of revision B migrates the database,
+// the earlier revision A may be unable to open it. A is then called superseded.
 
 // RestartRequest is what an operation asks of a restart. The zero value keeps the pod's revision.
 type RestartRequest struct {
-	// DeploysTemplate gives the pod the current pod template. NoRollback keeps that template even if the node fails
-	// with it.
-	DeploysTemplate, NoRollback bool
+	// DeploysTemplate gives the pod the current pod template.
+	DeploysTemplate bool
+	// NoRollback makes the node keep its new revision even if it fails with that revision.
+	NoRollback bool
 }
 
 // RestartTarget is the revision that a restart gives a node.
@@ -55,8 +59,9 @@ func (f *Planner) IsIrreversible(node int) bool {
 	if !state.IsOutdated || guardswitch.DisabledByTest("irreversible-change") {
 		return false
 	}
-	// If the status has no record of that request, infer it: other nodes already run the template, and this node's
-	// revision is superseded.
+	// The status may lack a record of that request. The request is then inferred from the shared StatefulSet: the
+	// revision of this node's pod is superseded, and the template has become the base revision because other nodes run
+	// it.
 	return network.IsRevisionIrreversible(f.vnet, state.TemplateRevision) ||
 		slices.Contains(f.vnet.Status.SupersededRevisions, state.PodRevision) &&
 			f.states.SharesStatefulSet(node) && f.BaseRevision(node) == state.TemplateRevision
@@ -66,16 +71,20 @@ func (f *Planner) IsIrreversible(node int) bool {
 // other nodes of the StatefulSet too, because after a rollback any lost pod can be recreated from it.
 func (f *Planner) rollbackRevision(node int) string {
 	state, proven, pending := f.states.ByOrdinal[node], f.ProvenRevision(node), network.TransitionOf(f.vnet, node)
-	cannotGoBack := f.mayHaveMigrated(node) || pending != nil && pending.NoRollback // such as a recovery or an upgrade that has stalled
+	// The node must not go back further than its pod's current revision if that revision may have migrated its data. The
+	// same applies if an unfinished change without a rollback, such as a stalled upgrade or recovery, has deployed it.
+	mustNotUndoPodRevision := f.mayHaveMigrated(node) || pending != nil && pending.NoRollback
 	entry, crashes, sharesSet := network.RosterEntryOf(f.vnet, node), workload.IsCrashLooping(state.Pod), f.states.SharesStatefulSet(node)
 	isDownWithoutPower := entry != nil && entry.Power == 0 && !workload.IsReady(state.Pod)
 	switch {
-	case cannotGoBack && !f.isSuperseded(node, state.PodRevision):
+	case mustNotUndoPodRevision && !f.isSuperseded(node, state.PodRevision):
 		return state.PodRevision
 	case f.isSuperseded(node, proven), (crashes || isDownWithoutPower) && sharesSet && !network.IsRevisionFailed(f.vnet, f.BaseRevision(node)):
 		return f.BaseRevision(node)
 	case crashes && isDownWithoutPower && !sharesSet && f.recordedRevision(node) == "":
-		// No revision is known to work. A return to the crashing revision would save no signature, and would make a resync fail too.
+		// No revision is known to work, so the node keeps the template. It has no voting power, so a rollback would not
+		// save it from missing blocks. And a later resync (a replacement of its chain data) would fail with the crashing
+		// revision.
 		return state.TemplateRevision
 	case crashes && !sharesSet:
 		return cmp.Or(f.recordedRevision(node), proven)
@@ -92,9 +101,12 @@ func (f *Planner) MayRollBackTo(node int, revision string) bool {
 	return !notWorthRisk && f.UpgradeBlockingRollback(node, revision) == nil && !f.isSuperseded(node, revision)
 }
 
-// UpgradeBlockingRollback returns the upgrade that forbids rolling a node back to a revision, or nil. A node that is
-// still below the upgrade's height may return to the previous binary. That exception does not apply in a shared
-// StatefulSet, which would give that binary to every lost pod.
+// UpgradeBlockingRollback returns the chain upgrade that forbids rolling a node back to a revision, because the
+// revision has the binary from before that upgrade. It returns nil if there is no such upgrade.
+//
+// There is one exception: a node whose pod has not received the upgrade either may be rolled back, if it has its own
+// StatefulSet. In a shared StatefulSet, the rollback would also give the old binary to any upgraded node that loses
+// its pod.
 func (f *Planner) UpgradeBlockingRollback(node int, revision string) *v1alpha1.UpgradeStatus {
 	upgrade := UpgradeThatOutdates(f.vnet, revision, "")
 	if !f.states.SharesStatefulSet(node) && UpgradeThatOutdatesPod(f.vnet, f.states.ByOrdinal[node]) == upgrade &&
@@ -130,9 +142,11 @@ func (f *Planner) RevisionsOfSameChange(node int, revision string) []string {
 	return revisions
 }
 
-// isUnverifiedWith reports whether a node got its pod template in the same change as the given revision, and that
-// change is not verified yet. This happens to a jailed validator: it restarts first, but cannot verify the change
-// because it does not sign.
+// isUnverifiedWith reports whether a node's pod template belongs to the same rolling restart as the given revision of
+// another StatefulSet, and no validator has signed with that change yet.
+//
+// Suppose that a jailed validator restarts first. Its pod is now up to date, but has proven nothing, because a jailed
+// validator does not sign. If the next validator fails, the jailed validator's template must count as failed too.
 func (f *Planner) isUnverifiedWith(node int, revision string) bool {
 	record, template := network.RolloutOf(f.vnet, revision), f.states.ByOrdinal[node].TemplateRevision
 	return record != nil && record.State == v1alpha1.RolloutAccepted &&

@@ -5,10 +5,10 @@
 // rules:
 //
 //  1. A node keeps its proven revision until the new pod template is requested for it.
-//  2. Any other revision is on trial, which means unverified: if the node fails with it, the node returns to its proven revision.
-//  3. No rollback crosses an upgrade or an irreversible change. A failed change needs a new request.
+//  2. Any other revision is unverified: if the node fails with it, the node returns to its proven revision.
+//  3. No rollback crosses a chain upgrade or a data migration. A failed change is retried only on a new request.
 //  4. A StatefulSet gives every lost pod the same revision. If a node has migrated its data, that node's
-//     revision is chosen. Otherwise the revision with the most voting power is chosen.
+//     revision is chosen. Otherwise the revision that most of the voting power runs is chosen.
 //  5. An upgrade or a recovery adds its image to the chosen revision, once the node has halted.
 package rollout
 
@@ -43,9 +43,10 @@ func NewPlanner(vnet *v1alpha1.ValidatorNetwork, states *workload.NodeStates) *P
 
 // ProvenRevision returns the revision with which a node last worked; empty if it has neither a pod nor a record.
 //
-// The record in the status may be missing or outdated, because another tool may have replaced the pod since the
-// last reconciliation. So the pod's own revision is used, unless the node's transition (its unfinished change) or
-// status.rollouts shows that the revision is on trial. No other function infers a missing record.
+// status.provenRevisions records that revision, but the record may be missing or outdated: another tool may have
+// replaced the pod since the last reconciliation. So the pod's own revision normally counts as proven. The exception
+// is a revision that the status shows to be unverified or failed, in the node's transition (its unfinished change),
+// status.rollouts or status.failedRevisions. This is the only function that makes up for a missing record.
 func (f *Planner) ProvenRevision(node int) string {
 	state, pending := f.states.ByOrdinal[node], network.TransitionOf(f.vnet, node)
 	switch {
@@ -86,10 +87,12 @@ func (f *Planner) mayHaveMigrated(node int) bool {
 	return network.IsRevisionIrreversible(f.vnet, revision) || network.MightMigrateData(pending) && pending.ToRevision == revision
 }
 
-// RequiredRevision returns the revision that a node must run if its unverified change is abandoned now. That is the
-// proven revision, unless the node has started with a revision that may have migrated its data. In a shared
-// StatefulSet, that newer revision counts only if it can start, so that a broken revision is not imposed on the other
-// nodes.
+// RequiredRevision returns the revision that a node must run if its unverified change is abandoned now. That is
+// normally its proven revision.
+//
+// Suppose, however, that the node has already started with revision B, which may have migrated its data. The proven
+// revision may be unable to open that data, so the result is B. In a shared StatefulSet, the other nodes would get B
+// too when they lose their pods. There the result is B only if B can start.
 func (f *Planner) RequiredRevision(node int) string {
 	if f.mayHaveMigrated(node) &&
 		(!f.states.SharesStatefulSet(node) || f.revisionCanStart(node) && !guardswitch.DisabledByTest("migration-before-a-halt")) {
@@ -98,9 +101,10 @@ func (f *Planner) RequiredRevision(node int) string {
 	return f.ProvenRevision(node)
 }
 
-// revisionCanStart reports whether a node's revision can start. That is true if the node runs, or has exited only
-// because it reached an upgrade height. It is also true if the node exits in the same way as nodes with another
-// revision, because the revision is then not the cause.
+// revisionCanStart reports whether the revision of a node's pod can start. That is true in these cases:
+//   - The node runs.
+//   - The node has exited only because it reached an upgrade height or a halt height.
+//   - The node exits in the same way as a node with another revision, so the revision is not the cause.
 func (f *Planner) revisionCanStart(node int) bool {
 	state := f.states.ByOrdinal[node]
 	exit := workload.LastExit(state.Pod)
@@ -118,8 +122,8 @@ func (f *Planner) revisionCanStart(node int) bool {
 	return nodelog.LastMessage(exit.Message, nodelog.UpgradeNeeded, nodelog.HaltReached).Kind != nodelog.Unrecognized
 }
 
-// sameCause reports whether two containers seem to have exited for the same cause. Exit code 1 without a message
-// never matches, because any invalid setting produces it.
+// sameCause reports whether two containers seem to have exited for the same cause. Two exits with code 1 and no
+// message do not count as the same cause, because any invalid setting produces such an exit.
 func sameCause(a, b *corev1.ContainerStateTerminated) bool {
 	return b != nil && a.ExitCode == b.ExitCode &&
 		(a.Message != "" || a.ExitCode != 1) &&

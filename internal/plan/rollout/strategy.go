@@ -13,9 +13,9 @@ import (
 // RollingUpdate, a pod whose ordinal is below the partition is recreated from status.currentRevision. With OnDelete, a
 // pod is recreated from the pod template. Setting OnDelete for that purpose is called pinning the template.
 
-// UpdatesToPause returns the updates that pause the StatefulSets' rollouts with a partition, so that editing a pod
-// template restarts no managed or desired node. They also remove any OnDelete strategy that Rollcall has set and no
-// longer needs.
+// UpdatesToPause returns the updates that pause the StatefulSets' rollouts with a partition, so that an edit of a pod
+// template restarts no pod. It covers the validators in status.roster, the validators in desired, and the followers
+// (non-validator nodes). The updates also remove any OnDelete strategy that Rollcall has set and no longer needs.
 func (f *Planner) UpdatesToPause(desired roster.Ordinals) (updates []workload.Update) {
 	for _, ordinal := range f.states.ExpectedNodes() {
 		state := f.states.ByOrdinal[ordinal]
@@ -34,10 +34,12 @@ func (f *Planner) WouldRevertIfLost(node int) bool {
 		state.NextPodRevision != state.PodRevision && state.NextPodRevision != state.TemplateRevision
 }
 
-// UpdatesToPin returns the updates that set OnDelete, so that a lost pod is recreated from the current template. That
-// is needed if every node already runs the template, or if the earlier revision may be unable to open data that the
-// template's binary has migrated. Without OnDelete, Kubernetes uses the template only once all pods are updated and
-// ready.
+// UpdatesToPin returns the updates that set OnDelete, so that a lost pod is recreated from the current template.
+//
+// Kubernetes advances status.currentRevision only once all pods are updated and ready. Until then, a lost pod returns
+// to the earlier revision. That is wrong in two cases:
+//   - Every node already runs the template, but some pod is not ready.
+//   - The template's binary has migrated a node's data, which the earlier revision may be unable to open.
 func (f *Planner) UpdatesToPin() (updates []workload.Update) {
 	seen := map[*statefulSetDecision]bool{}
 	for _, ordinal := range f.states.ExpectedNodes() {
@@ -57,9 +59,12 @@ func (f *Planner) UpdatesToPin() (updates []workload.Update) {
 	return updates
 }
 
-// UpdatesToRollBack returns the update that makes a node's StatefulSet create pods from an earlier revision; nil if it
-// already does. The update rewrites the template, because a partition is not enough: currentRevision advances once all
-// pods are ready, and OnDelete uses only the template.
+// UpdatesToRollBack returns the update that makes a node's StatefulSet create pods from an earlier revision; nil if
+// it already does.
+//
+// A partition could only bring back status.currentRevision. But that field advances to the new revision as soon as
+// all pods are ready, even if they do not sign, and the OnDelete strategy ignores the field. So the update writes the
+// earlier revision into the pod template.
 func (f *Planner) UpdatesToRollBack(node int, revision string) []workload.Update {
 	state := f.states.ByOrdinal[node]
 	if state.NextPodRevision == revision ||

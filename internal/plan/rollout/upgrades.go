@@ -10,9 +10,11 @@ import (
 
 // This file relates revisions and images to the upgrades of the chain.
 
-// FutureUpgrades returns the entries of spec.upgrades that have not started. An upgrade has started if status.upgrades
-// has a record of it. That list drops old records when it is full. In that case, a spec entry without a record also
-// counts as past if it is listed before a started upgrade.
+// FutureUpgrades returns the entries of spec.upgrades that have not started. An upgrade has started if
+// status.upgrades has a record of it.
+//
+// status.upgrades drops its oldest records when it is full, so a long-past upgrade can lack a record too. If that
+// list is full, a spec entry therefore also counts as started if it is listed before an entry that has a record.
 func FutureUpgrades(vnet *v1alpha1.ValidatorNetwork) (future []v1alpha1.UpgradeSpec) {
 	for _, entry := range vnet.Spec.Upgrades {
 		if network.UpgradeRecord(vnet, entry.Name) == nil {
@@ -52,10 +54,13 @@ func UpgradeThatOutdatesNextPod(vnet *v1alpha1.ValidatorNetwork, state workload.
 	return UpgradeThatOutdates(vnet, state.NextPodRevision, "")
 }
 
-// UpdatesBeforeStart returns the update that is needed before a stopped node starts again during an unfinished change,
-// such as a resync. If its pod template has meanwhile got the image of a future upgrade, the update restores the
-// intended revision. A partition would not hold that image back, because a StatefulSet with no replicas makes every new
-// template its current revision.
+// UpdatesBeforeStart returns the update that is needed before a stopped node starts again during an unfinished
+// change.
+//
+// Suppose that a resync has scaled the node's StatefulSet to zero, and a user meanwhile puts the image of a future
+// upgrade into the pod template. A partition normally holds such an edit back. But a StatefulSet with no replicas
+// makes every new template its current revision, so the node would start with the new binary too early. The update
+// therefore writes the revision that the resync intended back into the template.
 func (f *Planner) UpdatesBeforeStart(node int) []workload.Update {
 	pending, state := network.TransitionOf(f.vnet, node), f.states.ByOrdinal[node]
 	hasFutureImage := slices.ContainsFunc(FutureUpgrades(f.vnet), func(e v1alpha1.UpgradeSpec) bool { return e.Image == state.TemplateImage })

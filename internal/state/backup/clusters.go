@@ -106,9 +106,12 @@ func memberClusterNames(n *v1alpha1.ValidatorNetwork, live LiveState) []string {
 	return nil
 }
 
-// checkNoKeyCopyElsewhere returns an error if a Secret in another member cluster holds a private consensus key that is
-// about to be restored. If the list of validators in status.roster was lost, that Secret is the only evidence that the
-// validator has moved since the backup.
+// checkNoKeyCopyElsewhere returns an error if a Secret in another member cluster holds a private consensus key that
+// is about to be restored.
+//
+// Suppose that a validator has moved from cluster A to B since the backup. The live status.roster normally shows that
+// move. If the status was lost, only the Secret in B shows it, and restoring the key to A would create a second
+// signer.
 func (r *RestorableSecrets) checkNoKeyCopyElsewhere(ctx context.Context, n *v1alpha1.ValidatorNetwork, clusters []string) error {
 	layout := roster.LayoutOf(n)
 	for _, entry := range n.Status.Roster {

@@ -66,8 +66,8 @@ func (d *Document) RestoredNetwork(existing *v1alpha1.ValidatorNetwork) (*v1alph
 	}
 	restored.ObjectMeta = *existing.ObjectMeta.DeepCopy()
 	restored.Spec.Token = existing.Spec.Token
-	// spec.wanted and spec.validators both hold the desired number of validators. Overwrite them only if the backup's
-	// number differs, because a user's manifest might manage these fields.
+	// spec.wanted and spec.validators both hold the desired number of validators. A user's manifest might manage these
+	// fields, so they keep their live values unless the backup has a different number.
 	restored.Spec.Wanted, restored.Spec.Validators = desiredCount, desiredCount
 	if network.TargetCount(existing, network.CountInputs{}) == desiredCount {
 		restored.Spec.Wanted, restored.Spec.Validators = existing.Spec.Wanted, existing.Spec.Validators
@@ -94,9 +94,9 @@ func (d *Document) RestoredNetwork(existing *v1alpha1.ValidatorNetwork) (*v1alph
 	return restored, nil
 }
 
-// dropPodTransitions removes the transitions (records of unfinished pod restarts) from the backup's roster, because
-// they refer to the pods and revisions of that time. It keeps the transitions that change a consensus key, because they
-// prevent that key from being used in two places.
+// dropPodTransitions removes the transitions (records of unfinished pod restarts) from the backup's roster. They
+// refer to pods and revisions that may no longer exist. A transition that changes a consensus key is kept: it records
+// that the key may be at another signer, and so prevents the key from being used in two places.
 func dropPodTransitions(roster []v1alpha1.RosterEntry) {
 	for i, e := range roster {
 		roster[i].FurtherNodes = nil
@@ -163,7 +163,7 @@ func mergeRoster(backup, live []v1alpha1.RosterEntry, names []string) []v1alpha1
 }
 
 // ValidatorsToUnstake returns the staked validators that exceed the restored network's desired count. The next
-// reconciliation or scale-down unstakes them. order must be that of the restored network.
+// reconciliation or scale-down unstakes them. layout must be that of the restored network.
 func ValidatorsToUnstake(restored *v1alpha1.ValidatorNetwork, layout roster.Layout) (names []string) {
 	// The error means that the network lists too few validators. The result then has all of them.
 	desired, _ := layout.ValidatorsForCount(int(network.TargetCount(restored, network.CountInputs{})))

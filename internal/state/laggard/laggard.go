@@ -22,11 +22,14 @@ func (s *Set) Has(cluster string) bool {
 	return late
 }
 
-// Gather calls query for all clusters concurrently, like kube.QueryClusters, and returns the results. After each result
-// it calls gracePeriod, which returns nil while more results are needed, and otherwise a timer that limits the wait for
-// the remaining clusters. If all remaining clusters are already known to be slow, Gather does not wait for them at all.
-// It also updates the set slow: it adds the clusters that have not responded when the timer fires, and removes those
-// that respond quickly.
+// Gather calls query for all clusters concurrently, like kube.QueryClusters, and returns the results.
+//
+// After each result, it calls gracePeriod with the results so far. gracePeriod returns nil while more results are
+// needed. Once there are enough, it returns a timer that limits the wait for the remaining clusters. If all remaining
+// clusters are already in slow, Gather does not wait for them at all.
+//
+// Gather adds a cluster to slow if it has not responded when the timer fires, and removes a cluster that responds
+// quickly.
 func Gather[T any](
 	ctx context.Context, slow *Set, timeout time.Duration, clusters []string,
 	query func(context.Context, string) T, gracePeriod func([]T) <-chan time.Time,

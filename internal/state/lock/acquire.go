@@ -46,9 +46,11 @@ var errContended = errors.New("another run acquired the lock first")
 // most wait, and logs the holder regularly. Lost races and transient API errors are retried even if wait is
 // zero. If this run already holds the lock, Acquire returns the existing hold.
 //
-// The error is fault.LockBusy with a *BusyError that describes the holder, fault.Transient if too few clusters
-// respond, or fault.Config if a retry cannot help: a permission is missing, the namespace is being deleted, or
-// this run's list of member clusters is outdated.
+// The error has one of these codes:
+//   - fault.LockBusy if another run holds the lock. It wraps a *BusyError that describes the holder.
+//   - fault.Transient if too few clusters respond.
+//   - fault.Config if a retry cannot help: a permission is missing, the namespace is being deleted, or this run's
+//     list of member clusters is outdated.
 func (l *Lock) Acquire(ctx context.Context, wait time.Duration) (*Hold, error) {
 	if l.holder.Run.UID == "" {
 		return nil, fault.New(fault.Config, "acquire lock %s: this run has no UID", l.name)
@@ -262,9 +264,10 @@ func (l *Lock) nextToken(ctx context.Context, readings []lockReading) (int64, er
 // resumeOwnHold renews and returns the hold that this run already has; nil if it has none. The renewal records the
 // current step, host and pod.
 //
-// It fails if too few clusters confirm the hold, but the clusters that did not respond could complete a majority. The
-// run might then still hold the lock. A new acquisition would overwrite that hold, and could then fail, leaving the run
-// without the lock.
+// It fails if it cannot determine whether the run holds the lock. Suppose that of three clusters, one shows this
+// run's hold, one shows a free lock, and one does not respond. The run might still hold two of the three. A new
+// acquisition would overwrite that hold with a new token. If that acquisition then failed, the run would have lost a
+// valid hold.
 func (l *Lock) resumeOwnHold(ctx context.Context, claims []claim, required requirements) (*Hold, error) {
 	if required.isNewList {
 		return nil, nil
@@ -409,8 +412,9 @@ func (l *Lock) acquireWithToken(ctx context.Context, claims, leavingClaims []cla
 // another run has won the race. The exception is an object that already shows this hold: an earlier write of this run
 // has succeeded, but its response did not arrive.
 //
-// An acquisition that introduces a new member list keeps the previous list in the object. The new list takes effect
-// only after all required clusters are won. Until then, spec.foundingGeneration holds its generation.
+// An acquisition that introduces a new list of member clusters keeps the previous list in the object, because the new
+// list may take effect only after all required clusters are won. Until then, spec.foundingGeneration announces the
+// generation (the version number) of the new list.
 func (l *Lock) acquireChange(c claim, required requirements, token int64) lockChange {
 	return func(current *v1alpha1.DeploymentLock) (*v1alpha1.DeploymentLock, error) {
 		switch {

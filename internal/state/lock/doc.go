@@ -36,9 +36,11 @@
 //
 // # Multiple clusters
 //
-// A run holds a lock across n clusters if it holds floor(n/2)+1 of the objects with one token. The member list has a
-// generation. The first run with a new list must reach all clusters of that list and hold a majority of the previous
-// list. Until then the previous list stays in effect; afterwards, runs that use the previous list are refused. If a
-// cluster was unreachable during an acquisition, the next renewal writes the hold there. A run that might still hold
-// the lock, but cannot reach enough clusters to verify that, does not acquire it again.
+// A run holds a lock across n clusters if it holds floor(n/2)+1 of the objects with one token. If a cluster was
+// unreachable during an acquisition, the next renewal writes the hold there. A run that might still hold the lock,
+// but cannot reach enough clusters to verify that, fails instead of acquiring the lock again with a new token.
+//
+// The list of member clusters has a version number, its generation. The first run with a new list must take the lock
+// in all clusters of the new list, and in a majority of the previous list. Only then does the new list take effect,
+// and runs that use the previous list are refused from then on.
 package lock

@@ -30,8 +30,9 @@ func (l *Lock) AwaitExpiry(ctx context.Context) (expired bool, err error) {
 	lastResponseAt := l.clock.Now()
 	for latest := initial; ; latest, err = l.InspectHolder(ctx) {
 		switch info := latest.Info; {
-		// Tolerate transient errors for up to one TTL. If AwaitExpiry gave up, its next call would have to wait for a
-		// full TTL again. A renewal during the errors is not missed, because the next successful read shows it.
+		// Tolerate transient errors for up to one TTL. Giving up would waste the time waited so far, because the next call
+		// would have to wait for a full TTL again. If the holder renews the lock during the errors, the next successful
+		// read shows that.
 		case fault.HasCode(err, fault.Transient) && l.clock.Since(lastResponseAt) < initial.Info.TTL:
 		case err != nil:
 			return false, err

@@ -58,9 +58,11 @@ func (l *Lock) ForceUnlock(ctx context.Context, id, reason string) error {
 	return nil
 }
 
-// raiseToken frees the lock in every cluster, and raises its token from token to nextToken. It creates the lock object
-// in a cluster that has none, because the holder might still be acquiring the lock, and would otherwise create the
-// object there with the old token.
+// raiseToken frees the lock in every cluster, and raises its token from token to nextToken.
+//
+// If a cluster has no lock object, raiseToken creates a free one. The holder might still be in the middle of its
+// acquisition. If the object stayed missing, the holder could create it with the old token, and so take that cluster
+// after the force-unlock.
 func (l *Lock) raiseToken(ctx context.Context, token, nextToken int64, userAndReason string) error {
 	errs := queryClusters(ctx, l.members, func(ctx context.Context, cluster *memberCluster) error {
 		o, err := cluster.get(ctx)

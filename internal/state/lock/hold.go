@@ -148,9 +148,10 @@ func (h *Hold) endState() (err error, released bool) {
 	return h.lossErr, h.released
 }
 
-// lastRenewalTime returns the start of the hold's TTL: the latest time T such that a majority of the clusters have
-// accepted a renewal that was sent at T or later. No other run can have started to count the TTL before T. The result
-// is zero if the time is unknown.
+// lastRenewalTime returns when the hold's TTL started; zero if that is unknown. That is the latest time T such that a
+// majority of the clusters have accepted a renewal that was sent at T or later. For example, if the last renewals
+// that three clusters accepted were sent at 10:00, 10:01 and 10:02, T is 10:01. Another run starts to count the TTL
+// only when it reads a renewal, so it cannot have started before T in a majority.
 func (h *Hold) lastRenewalTime() time.Time {
 	var sentTimes []time.Time
 	for _, state := range h.clusters {
@@ -197,9 +198,12 @@ func (h *Hold) Check(ctx context.Context) error {
 	}
 }
 
-// ExplainError returns the real cause of a step's error. If err occurs after Deadline and the lock is in fact lost, the
-// result is that loss; otherwise it is err. When a suspended process resumes, its requests and waits time out before
-// KeepRenewed detects the loss, and those timeouts would hide the cause.
+// ExplainError returns the real cause of err, the error with which the lock's holder has failed.
+//
+// Suppose that this process is suspended past Deadline, and another run takes the lock. When the process resumes, its
+// requests and waits time out before KeepRenewed detects the loss. The user would see only a timeout. So after
+// Deadline, ExplainError checks the lock, and returns the fault.LockLost error if the lock is lost. In all other
+// cases it returns err.
 func (h *Hold) ExplainError(ctx context.Context, err error) error {
 	_, released := h.endState()
 	if released || err == nil {

@@ -125,8 +125,9 @@ func (l *Lock) summarize(readings []lockReading) Info {
 	return summary
 }
 
-// supersedes reports whether lock object a is newer than b: a has a higher token, or the same token while b still shows
-// a holder, in which case b might have missed the release.
+// supersedes reports whether lock object a is newer than b, the object of another cluster. The higher token is newer.
+// A release does not change the token. So with equal tokens, a counts as newer if b still shows a holder, because b's
+// cluster might have missed the release.
 func supersedes(a, b *v1alpha1.DeploymentLock) bool {
 	return a.Spec.Token > b.Spec.Token || a.Spec.Token == b.Spec.Token && b.Spec.Holder != nil
 }

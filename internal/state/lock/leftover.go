@@ -13,9 +13,11 @@ import (
 // isLeftoverHold reports whether the cluster of reading still records a hold that has ended in the other clusters.
 // ending is how the hold ended, if a cluster has recorded that.
 //
-// A hold has ended if a majority of the clusters have released it or have a newer token. Tokens never decrease, so the
-// hold cannot regain a majority. The hold has also ended if even one cluster records that the holder released the lock,
-// unless a majority still shows the hold.
+// Each hold has a fencing token, a number that rises with every acquisition. A hold has ended in either of these
+// cases:
+//   - A majority of the clusters have released it or have a newer token. Tokens never decrease, so the hold cannot
+//     regain a majority.
+//   - At least one cluster records that the holder released the lock, and fewer than a majority still show the hold.
 func (l *Lock) isLeftoverHold(reading lockReading, allReadings []lockReading) (ending string, isLeftover bool) {
 	hasCurrentList := func(reading lockReading) bool {
 		if reading.err != nil || reading.lock == nil {
@@ -48,10 +50,12 @@ func (l *Lock) isLeftoverHold(reading lockReading, allReadings []lockReading) (e
 
 // precedesRelease reports whether a cluster's lock object was last renewed before its holder released the lock.
 //
-// previous is the history entry of that release. The two times are compared only if the same host and pod wrote both.
-// The order matters in this case: a release reaches only a minority of the clusters, and the same run is then retried
-// and continues the hold. The retry renews a majority of the objects after the release. For those objects the result is
-// false, so no other run takes the lock away from the retry.
+// previous is the history entry of that release, from another cluster. The result is false unless the same host and
+// pod wrote both times, because times from different clocks cannot be compared.
+//
+// Suppose that a release reaches only one of three clusters. The same run is then retried, and continues its hold by
+// renewing the other two objects. Those objects are newer than the release. They must not count as leftovers, or
+// another run could take the lock away from the retry.
 func precedesRelease(stale *v1alpha1.DeploymentLock, previous v1alpha1.PreviousHolder) bool {
 	holder := stale.Spec.Holder
 	sameClock := holder.Host == previous.Host && holder.Pod == previous.Pod

@@ -87,7 +87,8 @@ func (m *memberCluster) read(ctx context.Context) lockReading {
 }
 
 // observe returns how long this process has known the object's resourceVersion. now must be the time of the response,
-// not of the request, so that the duration cannot include time before that version was written.
+// not of the request. The holder might have renewed the lock while the request was in flight. Counting from the
+// request would make that renewal seem older than it is, and the lock would expire too early.
 func (m *memberCluster) observe(object *v1alpha1.DeploymentLock, now time.Time) time.Duration {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -138,10 +139,12 @@ var errConflict = errors.New("the lock was modified concurrently")
 // nil if there is nothing to write.
 type lockChange func(current *v1alpha1.DeploymentLock) (*v1alpha1.DeploymentLock, error)
 
-// compareAndSwap applies a change with optimistic concurrency. The first attempt uses current without a read. Each
-// retry reads the object again, because a conflict may come from this process's own write whose response was lost. It
-// returns the object as it is stored afterwards, and the earliest time at which the successful write could have been
-// sent.
+// compareAndSwap applies a change with optimistic concurrency. It returns the object as it is stored afterwards, and
+// the earliest time at which the successful write could have been sent.
+//
+// The first attempt uses current without a read. A conflict does not end the attempts, because it need not come from
+// another client: an earlier write of this process may have succeeded although its response was lost. Each retry
+// therefore reads the object again, and lets applyChange decide what remains to be written.
 func (m *memberCluster) compareAndSwap(
 	ctx context.Context, current *v1alpha1.DeploymentLock, applyChange lockChange,
 ) (*v1alpha1.DeploymentLock, time.Time, error) {

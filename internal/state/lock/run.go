@@ -61,8 +61,9 @@ func (l *Lock) lookUpRun(ctx context.Context, reading lockReading) runState {
 	return runState{alive: true}
 }
 
-// clusterOfRun returns the Kubernetes cluster that has a run's object; nil if it is unknown. If the lock spans several
-// clusters, a run that names no cluster must not be looked up: in the wrong cluster it would appear to be deleted.
+// clusterOfRun returns the Kubernetes cluster that has a run's object; nil if it is unknown. If the lock spans
+// several clusters and the run names none, the function does not guess. A lookup in the wrong cluster would not find
+// the run, and the lock would be taken away from a run that is still working.
 func (l *Lock) clusterOfRun(lockCluster *memberCluster, run v1alpha1.RunReference) *memberCluster {
 	if run.Cluster == lockCluster.name {
 		return lockCluster

@@ -16,9 +16,9 @@ import (
 // called a repair, when the network differs from its desired state. status.attempts counts how often it has run the
 // same repair, so that a repair that keeps failing is delayed and finally reported in the Stalled condition.
 //
-// A repair's inputs are the state on which its result depends. An operation has a separate entry for each hash (digest)
-// of its inputs. With a single entry that restarted at each change of the inputs, a pod that alternates between two
-// states would keep resetting the count.
+// A repair's inputs are the state on which its result depends. New inputs deserve a new count, so an operation has a
+// separate entry for each hash (digest) of its inputs. One entry whose count is reset by new inputs would not work. A
+// pod that alternates between two states would reset it every time, and the repair would never be delayed.
 
 const (
 	// maxAttemptEntries is the CRD's limit on the length of status.attempts. It does not limit how often a repair runs.
@@ -48,9 +48,11 @@ func AttemptOf(n *v1alpha1.ValidatorNetwork, repair RepairID) v1alpha1.Attempt {
 	return attempt
 }
 
-// indexOfRepairAttempt returns the index of a repair's entry in status.attempts, or -1. An entry without inputs also
-// matches. The first failure of an operation is recorded that way, and the next reconciliation attributes it to the
-// state that the failed run left behind.
+// indexOfRepairAttempt returns the index of a repair's entry in status.attempts, or -1.
+//
+// An entry without a digest matches any inputs. Such an entry results from the first failure of an operation, which
+// the failed run records without a digest. The next reconciliation then fills in the digest of the state that the run
+// has left behind.
 func indexOfRepairAttempt(n *v1alpha1.ValidatorNetwork, repair RepairID) int {
 	return slices.IndexFunc(n.Status.Attempts, func(a v1alpha1.Attempt) bool {
 		return a.Operation == repair.Operation && (a.Inputs == repair.InputsDigest || a.Inputs == "")
@@ -61,9 +63,9 @@ func indexOfNewestAttempt(n *v1alpha1.ValidatorNetwork, operation string) int {
 	return slices.IndexFunc(n.Status.Attempts, func(a v1alpha1.Attempt) bool { return a.Operation == operation })
 }
 
-// attemptFromHistory reconstructs an entry from the operation history. It is needed if the CRD of an earlier release is
-// installed, because the API server then drops the unknown field status.attempts. Such an installation would otherwise
-// repeat a failing repair without a backoff.
+// attemptFromHistory reconstructs an entry from the operation history. If the CRD of an earlier release is installed,
+// the API server drops the unknown field status.attempts. Without this function, every run would look like the first,
+// and a failing repair would be repeated without a delay.
 func attemptFromHistory(n *v1alpha1.ValidatorNetwork, repair RepairID) v1alpha1.Attempt {
 	attempt := v1alpha1.Attempt{Operation: repair.Operation}
 	for _, op := range OperationsNewestFirst(n) {
@@ -133,8 +135,8 @@ func CountFailure(n *v1alpha1.ValidatorNetwork, code fault.Code, now time.Time) 
 	countRun(n, v1alpha1.Attempt{Operation: op.Type, Reason: code.String(), Message: op.Message, Waited: wasSlow}, now)
 }
 
-// CountSuccess is called after CompleteOperation for a repair. A success counts too, because only the next
-// reconciliation shows whether the repair has helped.
+// CountSuccess is called after CompleteOperation for a repair. A repair can succeed without fixing the problem, and
+// the next reconciliation then starts it again. Successes are counted so that such a loop is noticed too.
 func CountSuccess(n *v1alpha1.ValidatorNetwork, now time.Time) {
 	if op := n.Status.LastOperation; op != nil && indexOfNewestAttempt(n, op.Type) >= 0 {
 		countRun(n, v1alpha1.Attempt{Operation: op.Type, Reason: v1alpha1.ReasonSucceeded, Waited: ranLong(op, now)}, now)
@@ -166,8 +168,8 @@ func ResetAttempts(n *v1alpha1.ValidatorNetwork) { n.Status.Attempts = nil }
 func PruneAttempts(n *v1alpha1.ValidatorNetwork, neededOperations []string, stalledAdvice remedy.Advice) bool {
 	last, countBefore := n.Status.LastOperation, len(n.Status.Attempts)
 	n.Status.Attempts = slices.DeleteFunc(n.Status.Attempts, func(a v1alpha1.Attempt) bool {
-		// If the last operation has failed, keep its entry. Otherwise attemptFromHistory would only reconstruct the
-		// entry.
+		// Keep the entry of the last operation if that operation has failed. Dropping the entry would not reset the count,
+		// because attemptFromHistory would rebuild it from that failure.
 		failedLast := last != nil && last.Type == a.Operation && last.Phase == v1alpha1.OperationFailed
 		return !failedLast && !slices.Contains(neededOperations, a.Operation)
 	})

@@ -13,9 +13,9 @@ import (
 // This file caches the copies, to save a read from all clusters before each status write. Each patch has the cached
 // resourceVersion as a precondition, so an outdated cache causes a conflict and a fresh read.
 
-// cacheTTL is how long the cached copies can be used in place of the read that precedes a write. It is short, because
-// that read has a second purpose: it fails if a majority of the clusters is unreachable, which keeps the process from
-// writing to a minority.
+// cacheTTL is how long the cached copies can replace the read that precedes a write. That read also checks that a
+// majority of the clusters is reachable. A process that uses the cache skips this check, and could write to only a
+// minority. A short cacheTTL limits that risk.
 const cacheTTL = 2 * kube.SlowClusterWait
 
 // cachedCopies are the member clusters' latest responses.
@@ -25,8 +25,8 @@ type cachedCopies struct {
 	cachedAt                        time.Time
 }
 
-// ShareCacheWith enables the cache, and shares it with earlier: the store that a previous step of the operation has
-// used in the same process. If earlier is nil, the cache stays disabled.
+// ShareCacheWith enables the cache, and makes s use the same cache as the store earlier. That is the store which a
+// previous step of the operation has used in the same process. If earlier is nil, the cache stays disabled.
 func (s *Store) ShareCacheWith(earlier *Store) {
 	if earlier != nil && earlier.name == s.name {
 		s.cache, s.cacheEnabled = earlier.cache, true
@@ -78,9 +78,11 @@ func (s *Store) readFromCache(ctx context.Context) *mergedNetwork {
 	return result
 }
 
-// updateFromCache writes a status change based on the cached copies. It returns nil and no error if the cache is not
-// usable, or if mutate changes nothing. The caller must then read the network and try again, because mutate might
-// change a newer state.
+// updateFromCache writes a status change based on the cached copies. It returns nil and no error in two cases, in
+// which the caller must read the network and try again:
+//   - The cache is not usable.
+//   - mutate changes nothing. Without a write, nothing confirms that the cache is current, and mutate might have
+//     something to change in the current state.
 func (s *Store) updateFromCache(ctx context.Context, token int64, mutate func(*v1alpha1.ValidatorNetwork) bool) (*v1alpha1.ValidatorNetwork, error) {
 	cached := s.readFromCache(ctx)
 	if cached == nil || highestToken(cached.network) > token {
@@ -94,8 +96,8 @@ func (s *Store) updateFromCache(ctx context.Context, token int64, mutate func(*v
 	if err != nil || s.cache.Load() != nil {
 		return written, err
 	}
-	// The write succeeded in a majority. It refills the cache only if all copies agree, so the empty cache means that
-	// some copy did not accept the write. That copy might have a user's edit, which the caller must see, so read the
-	// network again.
+	// The write has succeeded in a majority of the clusters, but the cache is empty. s.write refills the cache whenever
+	// all copies agree, so some copy has not accepted the write. A user might have edited that copy. The caller must see
+	// such an edit, so read the network again.
 	return s.readAndUpdate(ctx, token, statusOnly, func(*v1alpha1.ValidatorNetwork) bool { return false })
 }

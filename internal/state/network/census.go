@@ -164,9 +164,9 @@ func CensusChangesStatus(n *v1alpha1.ValidatorNetwork, observed *census.Census) 
 // RecordUnreachable records that the chain cannot be queried, so no validator is known to sign. It returns
 // false if that is already recorded. It keeps the first cause, because the wording varies between attempts.
 func RecordUnreachable(n *v1alpha1.ValidatorNetwork, cause string) bool {
-	// A run clears the Stalled condition, and does not set it again if it is killed. Normally the next reconciliation
-	// restores the condition, but that check needs the chain. Therefore restore it here if a transition waits for a
-	// user.
+	// A run (one execution of an operation) clears the Stalled condition. If the run is then killed, the condition stays
+	// cleared although a transition may still wait for a user. The next reconciliation normally sets it again, but only
+	// after it has queried the chain. The chain is unreachable now, so the condition is set here.
 	becameStalled := !meta.IsStatusConditionTrue(n.Status.Conditions, v1alpha1.ConditionStalled) && setStalledIfTransitionStalled(n)
 	ready := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionReady)
 	if ready != nil && ready.Reason == ReasonUnreachable && ready.ObservedGeneration == n.Generation {
@@ -260,7 +260,7 @@ func computeReadiness(n *v1alpha1.ValidatorNetwork, inputs CountInputs) (ready b
 	status, desiredCount := &n.Status, TargetCount(n, inputs)
 	// The error means that the network lists too few validators. The operation that selects the validators reports it.
 	desired, _ := roster.LayoutOf(n).ValidatorsForCount(int(desiredCount))
-	// A validator whose key has moved to another network does not sign here. It can have a pod, but needs none.
+	// A validator whose key has moved to another ValidatorNetwork does not sign here. It can have a pod, but needs none.
 	movedCount := len(desired) - len(desired.Without(census.ValidatorsWithMovedKey(n)))
 	localCount := desiredCount - int32(movedCount)
 	podsMatch := localCount <= status.Validators && status.Validators <= desiredCount

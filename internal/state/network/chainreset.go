@@ -42,8 +42,8 @@ func ResetForNewChain(n *v1alpha1.ValidatorNetwork, validators int32) {
 	}
 	desired = min(max(desired, n.Spec.Safety.MinValidators), n.Spec.Safety.MaxValidators)
 	n.Spec.Wanted, n.Spec.Validators, n.Status.Wanted, n.Spec.Retired = desired, desired, desired, nil
-	// Keep only the upgrades that a user has listed without a halt height, because such a height refers to the old
-	// chain. The remaining upgrades have no effect until the new chain votes for them.
+	// Keep an upgrade only if a user (not Rollcall) has listed it, and it has no halt height. A halt height refers to
+	// the old chain. The upgrades that are kept have no effect until the new chain votes for them.
 	n.Spec.Upgrades = slices.DeleteFunc(n.Spec.Upgrades, func(u v1alpha1.UpgradeSpec) bool {
 		return u.HaltHeight > 0 || !fieldmanager.UserOwnsListItem(n.ManagedFields, u.Name, "spec", "upgrades")
 	})
@@ -51,8 +51,8 @@ func ResetForNewChain(n *v1alpha1.ValidatorNetwork, validators int32) {
 }
 
 // keyLocations reduces the validator entries of status.roster to where each consensus key is: in which cluster, at a
-// remote signer, or in another network. These facts remain true on a new chain, and prevent a key from signing in two
-// places.
+// remote signer, or in another ValidatorNetwork. These facts remain true on a new chain, and prevent a key from
+// signing in two places.
 func keyLocations(entries []v1alpha1.RosterEntry) (kept []v1alpha1.RosterEntry) {
 	for _, entry := range entries {
 		location := v1alpha1.RosterEntry{Ordinal: entry.Ordinal, Name: entry.Name, Cluster: entry.Cluster, RemoteSigner: entry.RemoteSigner, State: bondUnknown}
@@ -69,9 +69,9 @@ func keyLocations(entries []v1alpha1.RosterEntry) (kept []v1alpha1.RosterEntry) 
 	return kept
 }
 
-// Recreate replaces a single-cluster ValidatorNetwork with an object that has another chain ID, because that field is
-// immutable. The name stays the same, so the RBAC Role and the lock still apply. The caller must write the status
-// again.
+// Recreate changes the chain ID of a single-cluster ValidatorNetwork. That field is immutable, so the object is
+// deleted and created again. The name stays the same, so the RBAC Role and the lock still apply. The new object has
+// no status; the caller must write it.
 func (s *Store) Recreate(ctx context.Context, chainID string, dryRun bool) error {
 	current, err := s.read(ctx)
 	if err != nil {

@@ -23,9 +23,11 @@ func RecordFailureSubject(n *v1alpha1.ValidatorNetwork, subject fault.Subject) {
 	failure.Validators = subject.Validators[:min(len(subject.Validators), maxFailedValidators)]
 }
 
-// failureOf returns an operation's failure details. It returns nil if they are missing, as with an older CRD that lacks
-// the field. It also returns nil if they belong to an earlier operation, which their different lock token shows: an
-// older Rollcall release does not clear the field.
+// failureOf returns an operation's failure details. It returns nil in two cases:
+//   - The details are missing, as with an older CRD that lacks the field.
+//   - The details belong to an earlier operation, because an older Rollcall release has started this operation
+//     without clearing them. They then have a different fencing token (the number of a lock acquisition) than the
+//     operation.
 func failureOf(op v1alpha1.Operation) *v1alpha1.Failure {
 	if op.Failure == nil || op.Failure.Token != op.Token {
 		return nil

@@ -27,9 +27,12 @@ func InFlightTxOf(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.InFlightT
 	return nil
 }
 
-// SetInFlightTx records a validator's transaction. cluster is the Kubernetes cluster in which the validator's chain
-// node was checked before the transaction. It is recorded too, unless the validator already has a cluster. A later edit
-// of the spec then cannot point the validator at a different chain node than the one that was staked.
+// SetInFlightTx records a validator's transaction.
+//
+// It also records cluster, unless the validator already has a cluster. That is the Kubernetes cluster in which the
+// validator's chain node was checked before the transaction. Suppose that a user later assigns the validator to
+// another cluster in the spec. The recorded cluster takes precedence, so Rollcall keeps managing the node that was
+// staked.
 func SetInFlightTx(n *v1alpha1.ValidatorNetwork, ordinal int, cluster string, tx *v1alpha1.InFlightTx) {
 	entry := EnsureRosterEntry(n, ordinal)
 	entry.InFlight, entry.Cluster = tx.DeepCopy(), cmp.Or(entry.Cluster, cluster)

@@ -30,15 +30,18 @@ func SetKeyReturned(n *v1alpha1.ValidatorNetwork, message string) (changed bool)
 		setCondition(n, v1alpha1.ConditionKeyReturned, true, v1alpha1.ReasonKeyReturned, message)
 	}
 	if ready := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionReady); ready == nil || !chainIsDown(ready.Reason) {
-		// This reason applies only if KeyReturned was cleared. Otherwise SetReady replaces it.
+		// If KeyReturned is true, SetReady ignores these arguments and reports the returned key. They take effect only if
+		// KeyReturned has just been cleared.
 		SetReady(n, false, ReasonUnverified, "the chain has not been checked since the returned key was removed")
 	}
 	return true
 }
 
-// SetReady sets the Ready condition. While the KeyReturned condition is true, Ready is false with that reason, whatever
-// the arguments are, because a check of the chain does not detect a returned key. There is one exception: if reason
-// says that the chain is halted or unreachable, the arguments are used unchanged, because an alert depends on that
+// SetReady sets the Ready condition.
+//
+// A caller that has only checked the chain cannot know about a returned key. So while the KeyReturned condition is
+// true, SetReady ignores its arguments, and sets Ready to false with the reason KeyReturned. There is one exception:
+// if reason says that the chain is halted or unreachable, the arguments are used, because an alert depends on that
 // reason.
 func SetReady(n *v1alpha1.ValidatorNetwork, ready bool, reason, message string) {
 	if keyMessage := KeyReturned(n); keyMessage != "" && !chainIsDown(reason) {

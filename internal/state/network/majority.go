@@ -149,8 +149,9 @@ func (s *Store) checkMajority(replicas []replica) error {
 			clusterByUID[c.uid()] = c.cluster
 		}
 	}
-	// Two names in the kubeconfig could lead to the same cluster, and only different UIDs of the copies rule that out.
-	// All members without a copy therefore count as one cluster.
+	// Two names in the kubeconfig could lead to the same cluster, which must not count twice toward the majority. If
+	// both names have a copy, the loop above detects that by the equal UIDs. Members without a copy have no UID to
+	// compare, so they all count as one cluster.
 	total, majority, uncounted := len(replicas), kube.Majority(len(replicas)), max(withoutCopy-1, 0)
 	if len(errs) == 0 || total-len(errs)-uncounted >= majority {
 		return nil
