@@ -58,8 +58,10 @@ func (d deleter) pendingDeletions(nodes roster.Ordinals) (deletions []PodDeletio
 			continue
 		}
 		revision := restart.ToRevision
-		// After a chain upgrade, the recorded revision can be from before the upgrade. To create a pod from it, the
-		// StatefulSet would have to leave OnDelete, and any other evicted pod would then get the old binary too.
+		// Suppose that the transition was recorded before a chain upgrade, so that its revision has the old binary.
+		// Since the upgrade, the StatefulSet has the update strategy OnDelete (it is "pinned"), and creates pods with
+		// the new binary. To create this pod from the old revision, Rollcall would have to lift that strategy for a
+		// moment. Any other pod that is evicted in that moment would get the old binary too.
 		undoesUpgrade := d.nodeStates.WouldSuspendPin(ordinal, revision) && rollout.UpgradeThatOutdatesPod(d.gate.session.Network, node) != nil
 		if !transition.TraitsOf(restart).IsRollingRestart && (!node.CanCreateRevision(revision) || undoesUpgrade) {
 			revision = node.NextPodRevision // the recorded revision is unusable, so use the revision that Kubernetes would choose
@@ -71,8 +73,10 @@ func (d deleter) pendingDeletions(nodes roster.Ordinals) (deletions []PodDeletio
 
 // replacement converts a deletion into a workload.Replacement. The node's transition determines the grace period. It
 // also determines whether the StatefulSet keeps the update strategy OnDelete afterwards (KeepPinned), so that an
-// evicted pod is not recreated with the old revision. A deletion for a chain upgrade takes neither setting from the
-// transition, which then belongs to another restart that is still pending.
+// evicted pod is not recreated with the old revision.
+//
+// A deletion for a chain upgrade ignores the node's transition, because such a transition describes an unrelated,
+// unfinished restart.
 func (d deleter) replacement(target PodDeletion) workload.Replacement {
 	result := workload.Replacement{
 		Pod: target.Pod, Revision: target.Revision,

@@ -23,9 +23,13 @@ import (
 // transition is the record of an unfinished restart in the ValidatorNetwork's status.
 
 // firstToRestart returns the ordinal (the number in the network) of the node whose restart tests whether the data
-// survives. A repeated upgrade or recovery chooses the same node as before, so that no second node is put at risk.
-// Otherwise the function chooses the validator whose data has the greatest height. In a tie, it chooses the validator
-// with the least voting power.
+// survives.
+//
+// If the user repeats an upgrade or a recovery, the function chooses the node that the earlier attempt has restarted,
+// so that no second node is put at risk. That does not apply if the user has accepted the loss of that node's data.
+//
+// In all other cases, the function chooses the validator whose data has the greatest height. In a tie, it chooses the
+// validator with the least voting power.
 func (b *Baselines) firstToRestart(nodeStates *workload.NodeStates, candidates []PodDeletion) int {
 	vnet := b.gate.session.Network
 	restartsAtHalt := func(ordinal int) bool {

@@ -8,7 +8,7 @@
 // PlanRestart and CheckJailRisk prepare the transition, with the intended revision, the consensus key and the height at
 // which the validator would be jailed. BeginTransitions records it. ApplyWorkloadChanges updates the StatefulSet so
 // that the new pod gets the intended revision; package rollout computes that update. Stop runs the checks of package
-// admission, and deletes the pod.
+// precondition, and deletes the pod.
 //
 // Package restart continues from there: it verifies that the new pod signs, rolls back a failed pod template, and
 // repairs peer connections.
@@ -132,8 +132,8 @@ func (g *Gate) BeginTransitions(ctx context.Context, transitions map[int]*v1alph
 	return nil
 }
 
-// PendingTransition returns a copy of a node's transition; nil if it has none. It restores the fields that an older
-// CRD has pruned.
+// PendingTransition returns a copy of a node's transition; nil if it has none. If the cluster has an older CRD, the API
+// server drops the fields Before and TrialSeconds. The function fills them in from this run's memory.
 func (g *Gate) PendingTransition(ordinal int) *v1alpha1.Transition {
 	restart := network.TransitionOf(g.session.Network, ordinal)
 	if recorded := g.recordedTransitions[ordinal]; restart != nil && recorded != nil && restart.Before == nil && restart.Pod == recorded.Pod {

@@ -19,9 +19,9 @@ func (g *Gate) releaseGitOpsHolds(ctx context.Context, nodeStates *workload.Node
 		}
 		changed = true
 		if annotations.Hold == "" {
-			// The restart might have replaced the pod template from Git temporarily, so restore that template before
-			// the hold ends. If Kubernetes has pruned that revision, the error is ignored, because the GitOps tool will
-			// apply the template again.
+			// During the restart, Rollcall might have overwritten the pod template that came from Git. Restore that
+			// template from its StatefulSet revision before the hold ends. If Kubernetes has pruned the revision, the
+			// result is a fault.Config error. Ignore that error, because the GitOps tool will apply the template again.
 			if err := g.ApplyWorkloadChanges(ctx, planner.UpdatesToRestoreGitTemplate(ordinal)); err != nil && !fault.HasCode(err, fault.Config) {
 				return nil, err
 			}

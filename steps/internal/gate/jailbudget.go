@@ -18,10 +18,14 @@ import (
 // JailBudget returns how many more blocks a validator can miss before it is jailed. Use it before an action that stops
 // the validator from signing.
 //
-// The result is negative if the number is unknown: the chain does not jail validators, the chain rejects the query, or
-// the query fails for a validator that has already stopped signing. It is also negative for a validator outside the
-// consensus set. If the query gets no response for a validator that signs or is about to sign, JailBudget returns a
-// fault.Transient error.
+// The result is negative in these cases:
+//   - The validator is outside the consensus set.
+//   - The chain does not jail validators.
+//   - The chain rejects the query.
+//   - The query fails for a validator that has already stopped signing.
+//
+// If the query gets no response for a validator that signs or is about to sign, JailBudget returns a fault.Transient
+// error.
 func JailBudget(ctx context.Context, session *step.Session, observed *census.Census, validator *census.Validator) (int64, error) {
 	if validator == nil || validator.SetEntry == nil {
 		return -1, nil
@@ -31,8 +35,8 @@ func JailBudget(ctx context.Context, session *step.Session, observed *census.Cen
 	return readJailBudget(ctx, session, observed, validator, atRisk && !guardswitch.DisabledByTest("unknown-jail-budget"))
 }
 
-// IncomingJailBudget is like JailBudget, for a validator whose key is being moved to this network, and that still
-// signs in another network.
+// IncomingJailBudget is like JailBudget, for a validator whose key is being moved to this ValidatorNetwork. The key
+// still signs in another ValidatorNetwork on the same chain.
 func IncomingJailBudget(ctx context.Context, session *step.Session, observed *census.Census, ordinal int, id chain.Identity) (int64, error) {
 	const mustRespond = true
 	return readJailBudget(ctx, session, observed, &census.Validator{Ordinal: ordinal, Identity: id}, mustRespond)

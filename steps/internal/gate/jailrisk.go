@@ -43,10 +43,17 @@ func (g *Gate) CheckJailRisk(ctx context.Context, observed *census.Census, valid
 	return err
 }
 
-// standingJailRefusal returns this run's earlier refusal to restart a validator that has stopped signing since; nil if
-// there is none, or if the pod shows a fault. The outage may be brief, and it has only made the restart more dangerous.
+// standingJailRefusal returns this run's earlier refusal to restart a validator, if that refusal still applies.
+//
+// Suppose that the run refused to restart validator-2 because its jail budget was too small, and that validator-2 then
+// stops signing. A new check would pass, because a validator that is down may always restart. But the outage might be
+// brief, and it has made the budget even smaller. So the earlier refusal stays in force, unless the pod shows a startup
+// problem. For a validator that signs, the result is nil, and the caller checks again.
 func (g *Gate) standingJailRefusal(observed *census.Census, validator census.Validator) error {
-	if validator.Pod == nil || validator.SetEntry == nil || workload.StartupProblem(validator.Pod) != "" || observed.SignedRecently(validator.Identity.Address) {
+	if validator.Pod == nil || validator.SetEntry == nil {
+		return nil
+	}
+	if workload.StartupProblem(validator.Pod) != "" || observed.SignedRecently(validator.Identity.Address) {
 		return nil
 	}
 	return g.jailRefusals[validator.Pod.UID]
@@ -77,8 +84,8 @@ func (g *Gate) checkValidatorJailRisk(ctx context.Context, observed *census.Cens
 	timeUntilJailed := observed.DurationOfBlocks(blocks)
 	grace := plan.RestartGracePeriod(g.session.Network, validator.Pod, timeUntilJailed)
 	outage := max(g.RestartTime(), grace)
-	// A validator that is neither signing nor starting gets a deadline only if there is time for a restart and a
-	// rollback.
+	// JailHeight is the deadline by which a failed restart is rolled back. A validator that is neither signing nor
+	// starting gets that deadline only if there is time for a restart and a rollback.
 	tooLateForRollback := !isSigning && !starting && timeUntilJailed < 2*outage
 	if blocks < 0 || tooLateForRollback {
 		return nil
@@ -168,8 +175,8 @@ func (g *Gate) jailRiskAdvice(timeUntilJailed, grace, outage time.Duration) reme
 }
 
 // IsStarting reports whether a pod's validator might be about to sign. That is so if the pod shows no startup problem,
-// and is either not ready yet or has started less than restartTime ago. Readiness does not end the start, because a pod
-// becomes ready some blocks before its validator signs.
+// and is either not ready yet or has started less than restartTime ago. A ready pod can still count as starting,
+// because a pod becomes ready some blocks before its validator signs.
 func IsStarting(pod *corev1.Pod, restartTime time.Duration) bool {
 	return pod != nil && workload.StartupProblem(pod) == "" && (!workload.IsReady(pod) || time.Since(workload.StartedAt(pod)) < restartTime)
 }

@@ -30,8 +30,8 @@ const (
 )
 
 // IsAssumedKeyless reports whether a pod that was started with only a public key may be treated as having no private
-// key. That includes a pod that cannot report its key. For such a pod, the only evidence is that the key does not
-// sign.
+// key. That includes a pod that cannot report its key (KeyUnreported). For such a pod, the caller's only evidence is
+// that no signatures of the key appear on the chain.
 func (k KeyState) IsAssumedKeyless() bool { return k == KeyNotLoaded || k == KeyUnreported }
 
 // CanReportKey reports whether a pod's node starts through rollcall-node.

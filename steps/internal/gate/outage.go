@@ -67,8 +67,9 @@ func (g *Gate) graceSeconds(pod *corev1.Pod, restart *v1alpha1.Transition) int64
 	// reserveRestartTime shortens the grace period so that a restart still fits into the remaining time.
 	reserveRestartTime := func(remaining time.Duration) { grace = min(grace, max(minGrace, remaining-g.RestartTime())) }
 	switch {
-	// This deletion undoes a failed pod template or failed chain data. Part of the time until the jailing is used up
-	// already, so count from the current height.
+	// This deletion rolls back a failed pod template, or returns to the previous chain data after a failed resync. The
+	// validator has been missing blocks since the failed attempt began, so count the remaining time from the current
+	// height.
 	case transition.TraitsOf(restart).IsRollback || restart.Resync != nil && restart.Resync.Conclusion == string(nodeapi.RestorePreviousData):
 		reserveRestartTime(g.LastCensus.DurationOfBlocks(restart.JailHeight - g.LastCensus.Height))
 	case !plan.StopsSlowly(pod) && !guardswitch.DisabledByTest("grace-leaves-a-restart"):

@@ -33,8 +33,11 @@ func NewTransition(kind v1alpha1.TransitionKind, height int64, node workload.Nod
 }
 
 // NewSupersedingTransition is like NewTransition, for an upgrade or a recovery. The result takes the place of any
-// transition that is pending for the node. Its FromRevision is the StatefulSet revision that the node is known to need,
-// rather than the pod's current revision, which might never have worked.
+// transition that is pending for the node.
+//
+// FromRevision is normally the StatefulSet revision of the current pod. But that pod might come from an unfinished
+// restart, and might never have worked. So FromRevision is here the revision that the node is known to need (see
+// rollout.Planner.RequiredRevision).
 func NewSupersedingTransition(
 	vnet *v1alpha1.ValidatorNetwork, nodeStates *workload.NodeStates, ordinal int, kind v1alpha1.TransitionKind, height int64,
 ) *v1alpha1.Transition {

@@ -58,7 +58,8 @@ func WithPodActions(session *step.Session, poll func(context.Context, *PodAction
 			actionErr = actions.Restart(ctx)
 		}
 		if outcome.Done && fault.HasCode(actionErr, fault.Transient) {
-			// The wait has succeeded, and a retry would discard that result.
+			// The poll has reached its goal. A transient error would make the loop poll again and discard that success,
+			// so ignore the error.
 			actionErr = nil
 		}
 		return outcome, cmp.Or(actionErr, err)

@@ -122,7 +122,7 @@ func (g *Gate) awaitQuorum(
 
 // checkBatch returns the nodes that must keep running, and the nodes that sign. Nodes that do not sign stop first, and
 // together. A signing node stops alone, because its quorum check assumes that the other nodes run. otherNodesStop is
-// true if the caller is also about to stop nodes that are not in nodes.
+// true if the caller is about to stop further nodes, in addition to those that it passes here.
 func (g *Gate) checkBatch(
 	ctx context.Context, observed *census.Census, nodes roster.Ordinals, otherNodesStop bool,
 ) (refused Refusals, signing roster.Ordinals) {
@@ -147,9 +147,11 @@ func (g *Gate) checkBatch(
 // checkQuorumWithout returns why a node's pod must not be deleted now; nil if the chain can continue without the
 // node.
 func (g *Gate) checkQuorumWithout(ctx context.Context, observed *census.Census, ordinal int) error {
-	// The last commits of a halted chain still show the signatures of nodes that have broken since, so the quorum check
-	// would count those nodes as needed. Skip the check for a node that is known to be broken: it has a wrong app hash,
-	// or it is being rolled back and has not signed since it started.
+	// Suppose that validator-2 signed the last block before a halt, and broke afterwards. The quorum check reads the
+	// last commits, so it would conclude that the chain needs validator-2, and refuse the restart that repairs it. So
+	// skip the check for a node that is known to be broken:
+	//   - The node has a wrong app hash.
+	//   - The node is being rolled back, and has not signed since it started.
 	if observed.IsHalted() {
 		g.session.CompareAppHashes(ctx, observed)
 		validator := observed.Get(ordinal)

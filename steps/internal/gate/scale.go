@@ -73,17 +73,20 @@ func FenceOldNode(ctx context.Context, session *step.Session, ordinal int, clust
 // DeleteSurplusPods deletes the pods that a scale-down is about to remove, if the chain could not tolerate the same
 // number of evictions. observed is the state of the pods and the chain.
 //
-// The reason is a gap in PodDisruptionBudgets. After a scale-down, the budget expects fewer pods, but counts a
-// removed pod as healthy until it terminates. Each such pod would therefore allow the eviction of another validator.
+// The reason is a gap in PodDisruptionBudgets. Suppose that a StatefulSet is scaled from 5 pods to 4, with
+// maxUnavailable 1. The budget now requires only 3 healthy pods, but counts 5 until the removed pod terminates. A node
+// drain could then evict two of the remaining validators instead of one. A pod that was deleted beforehand no longer
+// counts as healthy.
 func DeleteSurplusPods(ctx context.Context, session *step.Session, observed *census.Census, surplus roster.Ordinals) error {
 	if len(surplus) == 0 || plan.ToleratesSurplusEvictions(session.Network, observed, surplus) || guardswitch.DisabledByTest("surplus-pods") {
 		return nil
 	}
 	var deletions []PodDeletion
 	for _, ordinal := range surplus {
-		// If the operation ends before the scale-down, a StatefulSet safely recreates the deleted pod. Pods of a
-		// Deployment are skipped, because their new pod would start while the old pod still runs. So are pods with an
-		// unfinished restart (a Transition).
+		// If the operation ends before the scale-down, a StatefulSet safely recreates the deleted pod. Two kinds of
+		// pods are skipped:
+		//   - pods of a Deployment, because the new pod would start while the old pod still runs
+		//   - pods with an unfinished restart (a Transition)
 		pod, entry := observed.NodeStates.ByOrdinal[ordinal].Pod, network.RosterEntryOf(session.Network, ordinal)
 		if workload.IsReady(pod) && workload.OwnerOf(pod).Kind == roster.StatefulSet &&
 			entry != nil && entry.Transition == nil {

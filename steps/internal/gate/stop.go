@@ -112,8 +112,9 @@ func (g *Gate) stopAdmitted(ctx context.Context, request StopRequest, nodes rost
 	default:
 		err = stopper.replacePods(ctx, stopper.pendingDeletions(nodes), refused)
 	}
-	// If the checks have expired because the API server was slow, allow more time from now on, because otherwise a
-	// cluster that is always this slow would prevent every restart.
+	// The checks have expired before the pod was deleted, for example because the API server is slow. If the API server
+	// is always this slow, every further attempt would expire too, and no pod could ever restart. So keep the checks
+	// valid for longer from now on.
 	if errors.Is(err, workload.ErrChecksExpired) && !errors.Is(err, errChainResuming) {
 		g.deadlineExtension += MaxCheckAge
 	}

@@ -65,8 +65,8 @@ func previousPodOf(observed *census.Census, address string, restart *v1alpha1.Tr
 	if restart.Before == nil {
 		return previous
 	}
-	// Prefer the heights that were recorded before the restart, because restart.Height can change later, together with
-	// the deadline for avoiding a jailing.
+	// Prefer the heights that were recorded before the restart. restart.Height is less reliable: it is overwritten if
+	// the restart later gets a new deadline for avoiding a jailing.
 	previous.Height = cmp.Or(max(restart.Before.DataHeight, restart.Before.BlockHeight), restart.Height)
 	if restart.Before.PodCreated != nil && !transition.TraitsOf(restart).IsRollback {
 		previous.Created = restart.Before.PodCreated.Time

@@ -92,7 +92,8 @@ func (vf *Verifier) UnmetRequirement(observed *census.Census, ordinal int, oldPo
 	case pod == nil || pod.DeletionTimestamp != nil || string(pod.UID) == oldPodUID:
 		return "to get a new pod"
 	case validator == nil || validator.HasMovedKey() && !AwaitsIncomingKey(vf.session, ordinal):
-		// The key is in another network, so the pod might never be ready, and nothing is required of it.
+		// The key has moved to another ValidatorNetwork, so the pod might never be ready, and nothing is required of
+		// it.
 		return ""
 	case !workload.IsReady(pod):
 		delete(vf.readyAtHeight, string(pod.UID))
@@ -142,8 +143,8 @@ func (vf *Verifier) unmetOutsideSet(validator *census.Validator, height int64) s
 	return ""
 }
 
-// AwaitsIncomingKey reports whether a validator is being moved here from another network. Its node runs with a
-// temporary key, and must work by the time the real key is installed.
+// AwaitsIncomingKey reports whether a validator is being moved here from another ValidatorNetwork on the same chain.
+// Its node runs with a temporary key, and must work by the time the real key is installed.
 func AwaitsIncomingKey(session *step.Session, ordinal int) bool {
 	return plan.IsAwaitingKey(session.Network, ordinal) && session.DesiredValidators.Has(ordinal)
 }

@@ -57,9 +57,10 @@ func PollImageTest(ctx context.Context, session *step.Session, nodeStates *workl
 	return ImageTest{Running: err == nil}, err
 }
 
-// otherHelperPodGracePeriod protects a helper pod that Pull has created, which has the same name as the pod of an image
-// test. Until the pod has this age, no test replaces it, because it might belong to a run that waits for an upgrade
-// without holding the network's lock.
+// otherHelperPodGracePeriod is how long an image test leaves alone a helper pod that Pull has created. The two kinds of
+// helper pods have the same name, so the test would have to delete that pod first. But the pod might still be in use. A
+// run that waits for an upgrade pulls images without holding the network's lock, so it can be active at the same time
+// as the reconciliation.
 const otherHelperPodGracePeriod = 10 * time.Minute
 
 // EndImageTest deletes the helper pod of an image test.

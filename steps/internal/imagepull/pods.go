@@ -30,8 +30,11 @@ const (
 	// kubeletReportTimeout is how long to wait for the kubelet's first container status of a helper pod.
 	kubeletReportTimeout = 30 * time.Second
 	// registryOutageTimeout is how long pull errors are tolerated for an image that the Kubernetes node has cached. It
-	// is long enough for the kubelet's first retry. It does not apply to an image that must be downloaded: while a
-	// retry downloads it, which can take long, the pod keeps reporting the error of the previous attempt.
+	// is long enough for the kubelet's first retry.
+	//
+	// The timeout does not apply to an image that must be downloaded. Suppose that the first attempt fails, and the
+	// retry downloads the image for minutes. The pod reports the error of the first attempt for all that time, so the
+	// timeout would end a download that works.
 	registryOutageTimeout = 20 * time.Second
 )
 
@@ -124,8 +127,7 @@ func (p *puller) createHelperPod(ctx context.Context, required requiredImages) (
 	options := metav1.CreateOptions{FieldManager: fieldmanager.RollcallName}
 	created, err := p.podClient(required.ordinal).Create(ctx, pod, options)
 	// If a pod with this name exists, an image test (see PollImageTest) or a killed run has left it, so replace it. A
-	// dry run keeps the pod, because a dry run does not hold the network's lock, and the pod might belong to an active
-	// run.
+	// dry run must not do that: it does not hold the network's lock, so a real run might be using the pod right now.
 	if apierrors.IsAlreadyExists(err) && !p.session.Common.DryRun {
 		deleteHelperPods(ctx, p.session, p.nodeStates, roster.Ordinals{required.ordinal})
 		return p.podClient(required.ordinal).Create(ctx, pod, options)
@@ -133,8 +135,8 @@ func (p *puller) createHelperPod(ctx context.Context, required requiredImages) (
 	return created, err
 }
 
-// deleteOwnHelperPods deletes the helper pods of this call by UID, because a real run might have replaced a dry run's
-// pod.
+// deleteOwnHelperPods deletes the helper pods of this call by UID. If this call belongs to a dry run, a real run might
+// have replaced a helper pod with its own pod of the same name, which must stay.
 func (p *puller) deleteOwnHelperPods(ctx context.Context, pulls []*helperPull) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), kube.RequestTimeout)
 	defer cancel()

@@ -88,9 +88,11 @@ func hasContainer(spec *corev1.PodSpec, name string) bool {
 	return slices.ContainsFunc(slices.Concat(spec.InitContainers, spec.Containers), func(c corev1.Container) bool { return c.Name == name })
 }
 
-// imagesPulledAlways returns the images with the pull policy Always in the next pod or in the current one. The current
-// pod counts because an admission plugin such as AlwaysPullImages might have set its policy. That plugin would set the
-// policy of the next pod, and of the helper pod that pulls the images, too.
+// imagesPulledAlways returns the images with the pull policy Always in the next pod or in the current one.
+//
+// Suppose that the pod template specifies IfNotPresent, but an admission plugin such as AlwaysPullImages changes the
+// policy to Always. Only the current pod shows that change. The plugin will make the same change to the next pod, and
+// to the helper pod that tests the pull.
 func imagesPulledAlways(next, current *corev1.PodSpec) (images []string) {
 	for _, container := range slices.Concat(next.InitContainers, next.Containers) {
 		currentPullsAlways := slices.ContainsFunc(current.Containers, func(running corev1.Container) bool {

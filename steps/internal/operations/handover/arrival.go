@@ -17,7 +17,7 @@ import (
 )
 
 // This file executes the destination's part of a handover between two ValidatorNetworks, in which a validator's
-// consensus key moves from a source network to this network.
+// consensus key moves from a source network to this network. Both networks run nodes of the same chain.
 
 // runArrival executes one of the destination's two stages, each of which is a run of its own. MinSigningHeight selects
 // the stage. The source network prints that height when it has stopped using the key; the key must sign here only above
@@ -39,8 +39,9 @@ func (m *keyHandover) runArrival(ctx context.Context) (step.Result, error) {
 	}
 	// The plan step has already recorded the pending handover and the key in the status.
 	//
-	// If the validator has a StatefulSet of its own, make sure that it is scaled up. The key might have left this
-	// network earlier, in which case the periodic reconciliation might have scaled the StatefulSet to zero.
+	// If the validator has a StatefulSet of its own, make sure that it is scaled up. Suppose that the key once moved
+	// out of this network, and is now returning. While the key was away, the periodic reconciliation might have scaled
+	// the StatefulSet to zero.
 	if m.session.Layout.HasNamedValidators() {
 		if err := gate.StartNode(ctx, m.session, precondition.Move, m.Ordinal); err != nil {
 			return step.Result{}, err

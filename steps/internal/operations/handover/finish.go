@@ -36,8 +36,8 @@ func Finish(ctx context.Context, s *step.Session, runner *restart.Runner, batch 
 	case pending.ToCluster != "":
 		return clusterMove{h, ordinal}.finish(ctx, current)
 	case gate.OldPodStillExists(current, pending) && pending.Side == plan.SideIn:
-		// The key is arriving from another network, and the pod has not been restarted with it yet. The earlier run's
-		// double-sign check is out of date by now, so the user must repeat the command.
+		// The key is arriving from another ValidatorNetwork, and the pod has not been restarted with it yet. The
+		// earlier run's double-sign check is out of date by now, so the user must repeat the command.
 		repeat := remedy.Handover(h.session.Layout.Name(ordinal)).WithParameter(operation.ParamSide, "in").
 			WithParameter(operation.ParamMinSigningHeight, pending.MinSigningHeight)
 		return step.NeedsUser(roster.Ordinals{ordinal},

@@ -1,5 +1,6 @@
 // Package handover checks, plans, executes and finishes the move of a validator's consensus key to another signer,
-// Kubernetes cluster or network.
+// Kubernetes cluster or network. A network is a ValidatorNetwork; a key that moves to another network stays on the same
+// chain.
 //
 // The previous signer first releases the key: it stops, and the key is seen not to vote for a number of blocks. The
 // chain's height at that moment is the minimum signing height of the new signer (MinSigningHeight), which the user sees
@@ -99,9 +100,9 @@ func (m *keyHandover) recordStart(ctx context.Context) error {
 		return err
 	}
 	entry, pending := network.RosterEntryOf(m.session.Network, m.Ordinal), network.TransitionOf(m.session.Network, m.Ordinal)
-	// If an earlier release has stopped because it needed the user's help (Stalled), start over with another restart of
-	// the pod. That is not possible if the pod has missed a chain upgrade, because only the upgrade operation is
-	// allowed to replace such a pod.
+	// An earlier attempt to release the key might have stopped because it needed the user's help (Stalled). This
+	// attempt then starts over, and restarts the pod once more. The exception is a pod that has missed a chain upgrade,
+	// because only the upgrade operation is allowed to replace such a pod.
 	canRestartPod := m.MinSigningHeight == 0 && rollout.UpgradeThatOutdatesPod(m.session.Network, workloads.ByOrdinal[m.Ordinal]) == nil
 	sameStage := pending != nil && pending.Kind == v1alpha1.TransitionHandover && pending.MinSigningHeight == m.MinSigningHeight
 	if !sameStage || (pending.Stalled != "" && canRestartPod) {

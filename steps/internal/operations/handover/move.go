@@ -160,8 +160,9 @@ func (m clusterMove) recordTransition(ctx context.Context, next *v1alpha1.Transi
 		network.SetTransition(vnet, m.ordinal, next)
 		if next.MinSigningHeight > 0 {
 			entry := network.RosterEntryOf(vnet, m.ordinal)
-			// Until the third stage, set RemoteSigner even for a validator without a remote signer. Rollcall sets that
-			// field for every released key, because no run restarts a pod with a private key while the field is set.
+			// RemoteSigner has a second use: while the field is set, no run restarts the pod with a private key. A
+			// released key needs that protection until Rollcall has verified the destination's Secret (Side "in"). So
+			// until then, set the field even for a validator that has no remote signer.
 			entry.Cluster = next.ToCluster
 			entry.RemoteSigner = next.RemoteSigner || next.Side != plan.SideIn
 		}
@@ -174,8 +175,9 @@ func (m clusterMove) recordTransition(ctx context.Context, next *v1alpha1.Transi
 
 // useCluster makes a session look for a validator's workload, Secret and chain node in the given cluster.
 func useCluster(s *step.Session, ordinal int, cluster string) error {
-	// s.UseNetwork rebuilds s.Layout from the ValidatorNetwork, which lacks the validators that this run removes. To
-	// keep them, derive the new layout from the current s.Layout, and assign it after that call.
+	// s.UseNetwork rebuilds s.Layout from the ValidatorNetwork. The rebuilt layout would lack any validators that this
+	// run is removing, because the ValidatorNetwork no longer lists them. So derive the new layout from the current
+	// s.Layout, and overwrite the rebuilt layout with it.
 	vnet, layout := s.Network.DeepCopy(), s.Layout.WithValidatorInCluster(ordinal, cluster)
 	network.RosterEntryOf(vnet, ordinal).Cluster = cluster
 	err := s.UseNetwork(vnet)
@@ -209,8 +211,9 @@ func (m clusterMove) stopChainNode(ctx context.Context, s *step.Session) error {
 		restartTimeout, m.Timeouts.ReadyPoll, func(ctx context.Context) (step.PollResult, error) {
 			workloads, err := s.Workload.List(ctx)
 			if err != nil && m.PendingTransition(m.ordinal).RemoteSigner {
-				// Do not wait for an unreadable cluster. The validator might be missing blocks, so the caller must
-				// check its signatures now.
+				// The cluster cannot be read, so it is unknown when the pod ends. Stop waiting. The remote signer
+				// should now sign through the other cluster's node. If that fails, the validator is missing blocks, so
+				// the caller must check its signatures without delay.
 				return step.Done(), nil
 			}
 			isGone := err == nil && workloads.ByOrdinal[m.ordinal].Pod == nil && !workloads.ByOrdinal[m.ordinal].ExpectsPod

@@ -31,8 +31,9 @@ const destinationTimeout = 10 * time.Second
 // releaseSourceKey removes the key from the source's pod, waits until the key has stopped voting, and assigns the
 // validator to the destination.
 func (m clusterMove) releaseSourceKey(ctx context.Context, timeout step.WaitLimit) error {
-	// Require the source cluster to be reachable. During an upgrade, the session would otherwise tolerate an
-	// unreachable cluster, and the pod in that cluster would seem to be gone.
+	// Require the source cluster to be reachable. An upgrade run can call this function too, and its session tolerates
+	// unreachable clusters. Such a session lists no pods for an unreachable source, so a pod that still signs there
+	// would seem to be gone.
 	defer m.session.RequireOnlyClustersOf(roster.Ordinals{m.ordinal})()
 	height, err := m.stopSourceSigning(ctx, timeout)
 	pending := m.PendingTransition(m.ordinal)
@@ -46,7 +47,8 @@ func (m clusterMove) releaseSourceKey(ctx context.Context, timeout step.WaitLimi
 	if err != nil {
 		return err
 	}
-	// Check the destination first: a key that was assigned to an unreachable cluster could not be taken back.
+	// Check that the destination is reachable before the validator is assigned to it. Moving the key back afterwards
+	// would require proof that the destination does not sign, and an unreachable cluster cannot give that proof.
 	var destinationWorkload workload.NodeState
 	err = m.session.Wait(ctx, "cluster "+pending.ToCluster, destinationTimeout, m.Timeouts.ReadyPoll,
 		func(ctx context.Context) (_ step.PollResult, err error) {
@@ -205,7 +207,8 @@ func (m clusterMove) awaitSafeStart(ctx context.Context, timeout step.WaitLimit)
 			case pending.FromCluster == pending.ToCluster && observed.IsHalted():
 				// The move was cancelled, so the key has never left. A halted chain has no new blocks to check for votes.
 				return step.Done(), nil
-			case !precondition.HasNoRecentVotes(ctx, m.session, observed, pending.ToKey, plan.UnsignedBlocksBeforeHandover) && !guardswitch.DisabledByTest("move-silence"):
+			case !precondition.HasNoRecentVotes(ctx, m.session, observed, pending.ToKey, plan.UnsignedBlocksBeforeHandover) &&
+				!guardswitch.DisabledByTest("move-silence"):
 				return step.Waitingf("the key of %s to be silent for %d blocks", observed.DisplayName(m.ordinal), plan.UnsignedBlocksBeforeHandover), nil
 			}
 			if refusal := plan.CheckNonSigningRestart(observed, *validator); refusal != nil {

@@ -37,8 +37,9 @@ func (m clusterMove) switchNodes(ctx context.Context) (sourceStopped bool, err e
 	err = m.awaitDestination(ctx, "to be synced and connected to the signer", func(observed *census.Census, validator *census.Validator) bool {
 		return observed.IsReadyAndSynced(*validator)
 	})
-	// If the source is unreachable, continue without stopping it. That cluster might be lost, and a move that stayed
-	// pending would block the operation that replaces its other validators.
+	// If the source is unreachable, continue without stopping it. The source cluster might be lost for good, and the
+	// user must then replace the other validators that ran there. If this move waited for the source, it would stay
+	// pending, and would block that replacement.
 	if _, reachable := m.isSourceStopped(ctx, source); err == nil && reachable {
 		err = m.stopChainNode(ctx, source)
 	}

@@ -25,7 +25,7 @@ import (
 // This file checks and plans a handover, the move of a validator's consensus key to another signer. The previous signer
 // must first release the key: it stops, and the key is seen not to vote for plan.UnsignedBlocksBeforeHandover blocks.
 // The height at that moment is the new signer's minimum signing height (MinSigningHeight), which the user passes as the
-// parameter "floor".
+// parameter "floor". "Another network" is another ValidatorNetwork on the same chain.
 
 // Request has the parameters of a handover.
 type Request struct {
@@ -186,9 +186,9 @@ func hasVotedRecently(ctx context.Context, s *step.Session, observed *census.Cen
 // older than this starts over, unless its new signer signs.
 const maxResumeBlocks = 100
 
-// canResumeHandover reports whether an unfinished handover is still valid: its new signer signs, or the key has not
-// voted since its previous signer stopped. After maxResumeBlocks the commits are no longer checked, and the handover
-// starts over.
+// canResumeHandover reports whether an unfinished handover is still valid. That is so in two cases:
+//   - The new signer signs.
+//   - The previous signer stopped at most maxResumeBlocks blocks ago, and the key has not voted since.
 func canResumeHandover(ctx context.Context, s *step.Session, observed *census.Census, unfinished plan.KeyHandover) bool {
 	validator := observed.Get(unfinished.Ordinal)
 	if validator == nil {

@@ -27,10 +27,10 @@ import (
 )
 
 // This file checks and plans an arrival: the destination's part of a handover in which a validator's consensus key
-// moves here from another ValidatorNetwork. An arrival takes two runs. In the first, the chain node here syncs with a
-// temporary key while the source network still signs. The source then releases the key: it stops signing, and prints a
-// minimum signing height. In the second run, the user passes that height, and the node restarts with the staked key:
-// the consensus key that the chain has on record for the validator.
+// moves here from another ValidatorNetwork on the same chain. An arrival takes two runs. In the first, the chain node
+// here syncs with a temporary key while the source network still signs. The source then releases the key: it stops
+// signing, and prints a minimum signing height. In the second run, the user passes that height, and the node restarts
+// with the staked key: the consensus key that the chain has on record for the validator.
 
 // planArrival plans one run of an arrival. minSigningHeight is 0 in the first run.
 func planArrival(ctx context.Context, s *step.Session, secretKeys keys.Validator, minSigningHeight int64) (step.Result, error) {
@@ -104,8 +104,9 @@ func recordArrival(
 	if err != nil {
 		return err
 	}
-	// Write the status before RecordMembers adds the validator to the desired validators. Unless the status shows that
-	// its key comes from another network, a desired validator would be staked as a new validator.
+	// Write the status before RecordMembers adds the validator to the desired validators. Suppose that the order were
+	// reversed, and the run died between the two writes. A later run would find a desired validator, with no record
+	// that its key comes from another network. It would stake the validator as a new one.
 	s.Network, err = s.Store.UpdateStatus(ctx, s.LockHold.Token(), func(vnet *v1alpha1.ValidatorNetwork) bool {
 		network.RecordIdentities(vnet, map[int]chain.Identity{arrival.Ordinal: id})
 		network.RecordRemoteSigners(vnet, map[int]bool{arrival.Ordinal: usesRemoteSigner})
@@ -167,8 +168,9 @@ func checkArrival(ctx context.Context, s *step.Session, ordinal int, id chain.Id
 		return err
 	}
 	_, chainJails := s.Adapter.(chain.DowntimeLimiter)
-	// Check that the restart here would not take so long that the validator is jailed. That is needed only if
-	// spec.safety.restartSeconds is set; otherwise the source network's own check is at least as strict.
+	// Check that the restart here would not take so long that the validator is jailed. The source network makes the
+	// same check before it releases the key. Its check is at least as strict, unless this network declares its own
+	// restart time in spec.safety.restartSeconds.
 	if !chainJails || record.Status != chain.Bonded || s.Network.Spec.Safety.RestartSeconds == 0 {
 		return nil
 	}
@@ -288,7 +290,8 @@ func arrivalCensus(ctx context.Context, s *step.Session, ordinal int, continuesE
 }
 
 // podToReplace returns the UID of the pod that must be replaced so that the validator gets the key. If an earlier run
-// has recorded a UID, that UID is returned, because the earlier run might have replaced the pod already.
+// has recorded a UID, that UID is returned instead of the current pod's. The earlier run might have replaced the pod
+// already, and the new pod must not be restarted a second time.
 func podToReplace(s *step.Session, validator *census.Validator, arrival plan.KeyHandover, continuesEarlierRun bool) (uid string, err error) {
 	if validator.Pod != nil {
 		uid = string(validator.Pod.UID)

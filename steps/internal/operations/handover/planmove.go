@@ -119,9 +119,10 @@ func checkAndPlanMove(
 		return movePlan, next, err
 	}
 	destinationWorkload, err := workloadInCluster(ctx, s, ordinal, toCluster)
-	// The destination is not checked in two cases. If a pending move has already stopped the validator, a bad
-	// destination cannot make things worse. If the move is being cancelled, the destination is the original chain node,
-	// which cannot run until it has the key again.
+	// The destination is not checked in two cases:
+	//   - A pending move has already stopped the validator, so a bad destination cannot make things worse.
+	//   - The move is being cancelled. The destination is then the original chain node, which cannot run until it has
+	//     the key again.
 	cancels := next.FromCluster == toCluster
 	stillSigns := pending == nil || next.RemoteSigner || observed.OutageWouldCostSignatures(*validator)
 	if err == nil && !cancels && stillSigns {

@@ -33,7 +33,7 @@ func signingState(height int64) string {
 
 // releaseKey stops the previous signer of a pending handover, waits until the key has stopped voting, and records the
 // minimum signing height for the new signer. updateStatus makes further changes in the same write. In a handover
-// between two networks, this completes the source's part.
+// between two ValidatorNetworks, this completes the source's part.
 func (h *Handover) releaseKey(
 	ctx context.Context, ordinal int, timeout step.WaitLimit, updateStatus func(vnet *v1alpha1.ValidatorNetwork, height int64),
 ) (height int64, err error) {
@@ -90,9 +90,11 @@ func (h *Handover) restartWithoutKey(ctx context.Context, ordinal int) error {
 }
 
 // awaitRelease calls awaitSignerStopped. If the new pod has unexpectedly started from an edited pod template,
-// awaitRelease restores the previous template and waits again. The edited template is not kept because a pod without a
-// key cannot show whether it works. A fault would show only once the validator should sign again, when it might be
-// about to be jailed.
+// awaitRelease restores the previous template and waits again.
+//
+// Suppose that the edited template were kept, and that it is broken. A pod without a key does not sign anyway, so
+// nothing would reveal the problem. It would show only when the validator should sign again. By then the validator has
+// missed many blocks, and might be about to be jailed.
 func (h *Handover) awaitRelease(ctx context.Context, ordinal int, timeout step.WaitLimit) (height int64, err error) {
 	height, err = h.awaitSignerStopped(ctx, ordinal, timeout)
 	if !errors.Is(err, restart.ErrAccidentalRevision) {
@@ -110,7 +112,8 @@ func (h *Handover) awaitRelease(ctx context.Context, ordinal int, timeout step.W
 // releasedMessage is the result of a handover in the source network.
 func releasedMessage(displayName string, height int64) remedy.Advice {
 	return remedy.New("%s released its key at height %d: put the key into the destination network's Secret, then run in that network: %s",
-		displayName, height, remedy.Handover("NAME").WithParameter(operation.ParamSide, "in").WithParameter(operation.ParamMinSigningHeight, height).WithoutCallerFlags())
+		displayName, height,
+		remedy.Handover("NAME").WithParameter(operation.ParamSide, "in").WithParameter(operation.ParamMinSigningHeight, height).WithoutCallerFlags())
 }
 
 // releaseCommand returns the command that repeats a validator's pending handover.
@@ -167,8 +170,9 @@ func (h *Handover) awaitSignerStopped(ctx context.Context, ordinal int, timeout 
 			}
 			height = observed.Height
 			blocksWithoutVote := tracker.blocksWithoutVote()
-			// Count only blocks since the handover began. Earlier blocks prove nothing even if the pod did not sign
-			// them, because a standby signer might take over once the pod is gone.
+			// Count only blocks since the handover began. Suppose that the pod had stopped signing long before, and
+			// that a standby signer with the same key takes over once the pod is gone. The earlier blocks have no
+			// votes, but only new blocks can reveal the standby signer.
 			if pending.Pod != "" {
 				blocksWithoutVote = min(blocksWithoutVote, int(max(0, observed.Height-pending.Height)))
 			}

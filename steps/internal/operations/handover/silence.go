@@ -19,8 +19,11 @@ type voteTracker struct {
 	signerGoneTime time.Time
 }
 
-// adjustForLag raises signerGoneHeight to the last block that was produced before the signer stopped. A lagging chain
-// node reports the previous signer's legitimate votes late, and those votes must not be mistaken for a second signer.
+// adjustForLag raises signerGoneHeight to the last block that was produced before the signer stopped.
+//
+// Suppose that the signer stops at block 110, while the queried chain node lags and reports height 100. The signer's
+// legitimate votes in blocks 101 to 110 then appear after it is gone, and would be mistaken for those of a second
+// signer. The times of those blocks show that they were produced before the stop.
 func (t *voteTracker) adjustForLag(commits []chain.Commit, height int64, now time.Time) {
 	if t.signerGoneHeight == 0 {
 		t.signerGoneHeight, t.signerGoneTime = height, now

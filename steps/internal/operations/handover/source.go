@@ -106,9 +106,9 @@ func checkKeyNotRestored(ctx context.Context, s *step.Session, ordinal int) erro
 				s.Layout.ConsensusKeyEntry(ordinal), s.Network.Spec.Keys.PublicEntry), releaseCommand(s, ordinal))
 }
 
-// fenceSource fences the source of a key that moves to another network. It does not wait for the pod, and only warns of
-// a failure. The run must end quickly: only then does it print the height that the user needs to start the destination,
-// and until then the validator misses blocks.
+// fenceSource fences the source of a key that moves to another ValidatorNetwork. It does not wait for the pod, and only
+// warns of a failure. The reason is that the validator misses blocks until the user starts the destination. For that,
+// the user needs the minimum signing height, which this run prints only when it ends.
 func fenceSource(ctx context.Context, s *step.Session, ordinal int) {
 	ctx, cancel := context.WithTimeout(ctx, sourceTimeout)
 	defer cancel()

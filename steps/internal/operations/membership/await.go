@@ -180,9 +180,9 @@ func addTimeoutAdvice(ctx context.Context, s *step.Session, err error, unready [
 	return err
 }
 
-// isBlockedByLeavingPod reports whether a validator that is leaving, or whose key has moved to another network, has an
-// unready pod. That pod might never become ready again, and a StatefulSet with OrderedReady does not create the pods
-// above it.
+// isBlockedByLeavingPod reports whether a validator that is leaving, or whose key has moved to another
+// ValidatorNetwork, has an unready pod. That pod might never become ready again, and a StatefulSet with OrderedReady
+// does not create the pods above it.
 func isBlockedByLeavingPod(s *step.Session, workloads *workload.NodeStates) bool {
 	hasUnreadyPod := func(ordinal int) bool {
 		return workloads.ByOrdinal[ordinal].Pod != nil && !workload.IsReady(workloads.ByOrdinal[ordinal].Pod)
@@ -208,8 +208,11 @@ func areEnoughReady(notReady map[int]string, joining []int) bool {
 }
 
 // hasGap reports whether a pod is missing at a lower ordinal than an existing pod. No validator should be staked in
-// that state. If Kubernetes refuses to create the missing pod, the scale-up is rolled back, which removes the higher
-// pods too, and that is impossible once one of them has a stake.
+// that state.
+//
+// Suppose that pod 4 is missing and pod 5 runs. If Kubernetes refuses to create pod 4, the scale-up is rolled back to
+// four pods, which removes pod 5 too. If validator 5 had been staked in the meantime, its pod would have to stay, and
+// the rollback would be impossible.
 func hasGap(workloads *workload.NodeStates, ordinals roster.Ordinals) bool {
 	absent := workloads.NodesMissingPods(ordinals)
 	return len(absent) > 0 && slices.ContainsFunc(ordinals, func(ordinal int) bool { return ordinal > absent[0] && workloads.ByOrdinal[ordinal].Pod != nil })
@@ -225,8 +228,8 @@ func joinByOrdinal(messages map[int]string) string {
 }
 
 // isPlannedSurplus reports whether it is expected that more pods run than are desired. The operation replace first
-// scales up and then scales down. During its scale-up part, extra pods that were already running at the time of the
-// plan keep running.
+// scales up and then scales down. Its scale-up part stops no pod, so it accepts a surplus up to the number of pods that
+// the plan has recorded.
 func isPlannedSurplus(s *step.Session, running int) bool {
 	recorded, err := plan.FromStatus(s.Network.Status.LastOperation)
 	onlyAdds := err == nil && operation.Get(s.EffectiveOperation()).OnlyStakes()
@@ -413,8 +416,9 @@ func rollBackScaleUp(ctx context.Context, s *step.Session, stuck *readiness.Stuc
 			return nil // the rollback would stop an established validator, so the user must decide
 		}
 	}
-	// If a validator that is no longer desired is still in the consensus set, the new validator is meant to replace it.
-	// A lower count would turn that replacement into a removal.
+	// Suppose that validator-1 is no longer desired but is still in the consensus set, and that the stuck validator is
+	// meant to replace it. A rollback would lower the desired count. A later run would then remove validator-1 without
+	// a replacement. So do not roll back.
 	if !guardswitch.DisabledByTest("replacement-first") &&
 		slices.ContainsFunc(observed.Validators, func(validator census.Validator) bool {
 			return validator.SetEntry != nil && !s.DesiredValidators.Has(validator.Ordinal)

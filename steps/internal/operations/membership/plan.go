@@ -159,8 +159,9 @@ func RecordMembers(ctx context.Context, s *step.Session, running int) (err error
 		return err
 	}
 	// In a network that spans several Kubernetes clusters, each cluster has a copy of the ValidatorNetwork, and a
-	// manual edit changes only one copy. The spec is then written even if it is unchanged: the write carries this run's
-	// fencing token, and the copies are ordered by that token, so the edited spec then wins in all clusters.
+	// manual edit changes only one copy. If the copies differ, the copy with the highest fencing token (spec.token)
+	// wins. A manual edit does not raise that token. So write the spec even if this run changes nothing in it: the
+	// write adds this run's token, and the edited spec then wins in all clusters.
 	editedManually := s.Network.Spec.Clusters != nil && s.Network.Spec.Token != s.LockHold.Token()
 	desired := network.MembershipOf(s.Layout, s.DesiredValidators)
 	if operation.Get(s.Common.Operation).Removes() && s.Layout.HasMembers() {
@@ -205,9 +206,10 @@ func checkOperators(ctx context.Context, s *step.Session, observed *census.Censu
 }
 
 // takeCensusOrRestorePods takes a census, the snapshot of the pods and the chain on which the plan is based. In two
-// cases it first starts the missing pods of the validators in status.roster. The first case is a scale-up that finds
-// too few pods to observe the chain. The second is a chain that halted before the reconcile step could unstake
-// validators whose pods are gone.
+// cases, it first starts the missing pods of the validators in status.roster:
+//   - A scale-up finds too few pods to observe the chain.
+//   - Pods were scaled away while their validators still had a stake, and the chain has halted before the reconcile
+//     step could unstake them.
 func takeCensusOrRestorePods(ctx context.Context, s *step.Session, opts planning.Options) (*census.Census, error) {
 	restoreAndRetry := func() (*census.Census, error) {
 		if err := recovery.StartMissingValidators(ctx, s, opts.Timeouts); err != nil {

@@ -56,8 +56,11 @@ func hasUnsyncedJoiner(s *step.Session, observed *census.Census) bool {
 }
 
 // hasUrgentWork reports whether a run has work that must not be delayed because another validator's change is refused.
-// Such a run starts the missing pod of an existing validator, unjails a validator, unstakes a validator that is not
-// signing, or sends a transaction that was signed offline.
+// Urgent work is any of the following:
+//   - starting the missing pod of an existing validator
+//   - unjailing a validator
+//   - unstaking a validator that is not signing
+//   - sending a transaction that was signed offline
 func hasUrgentWork(s *step.Session, observed *census.Census, scalePlan *plan.Plan, errorsByOrdinal map[int]error) bool {
 	if len(scalePlan.PodsToStart) > 0 && len(plan.MissingPods(s.Network, observed.NodeStates, s.DesiredValidators)) > 0 {
 		return true

@@ -51,8 +51,8 @@ func StartPodsWithUnchangedKeys(ctx context.Context, s *step.Session, workloads 
 	if err != nil {
 		return err
 	}
-	// Fail if a pod was stopped during the wait, or a Secret has changed. The double-sign check has not covered that
-	// change.
+	// The double-sign check has covered only the pods and keys that were missing when it began. Fail if another pod was
+	// stopped during the wait, or if a Secret has changed, because a pod would then start with an unchecked key.
 	podWasStopped := len(workloads.ExpectedValidators().Without(observed.NodeStates.ExpectedValidators())) > 0
 	if podWasStopped || !slices.Equal(missing, missingWithRecordedKeys(ctx, s, observed.NodeStates)) {
 		return fault.New(fault.Transient, "the pods or the Secrets have changed during the double-sign check")

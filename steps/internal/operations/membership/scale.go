@@ -119,8 +119,9 @@ func StartPods(ctx context.Context, s *step.Session, doubleSignTimeout step.Wait
 	return err
 }
 
-// setRunningPods makes exactly the given pods run. It reads the ValidatorNetwork again, because the image of a future
-// upgrade might have been written to the pod templates since the plan, and no pod must start with that image too early.
+// setRunningPods makes exactly the given pods run. It reads the ValidatorNetwork again, because a user might have
+// declared a chain upgrade since the plan, and written its image to the pod templates. No pod must start with that
+// image before the upgrade's height.
 func setRunningPods(ctx context.Context, s *step.Session, observed *census.Census, podsToRun roster.Ordinals) (changed bool, err error) {
 	vnet, err := s.Store.Get(ctx)
 	if err != nil {
@@ -143,8 +144,9 @@ func checkPodsCanStop(observed *census.Census, podsToRun roster.Ordinals) error 
 		if podsToRun.Has(validator.Ordinal) || !observed.NodeStates.ByOrdinal[validator.Ordinal].ExpectsPod {
 			continue
 		}
-		// If the validator's key is recorded as being in another network, its node might have that key anyway: a
-		// restarted node loads whatever key is in its Secret, even before the handover operation has approved the key.
+		// The status might record that the validator's key is in another ValidatorNetwork, although the node here signs
+		// with it. Suppose that the user has put the key into the Secret to move it here, and the pod restarts before
+		// the handover operation has approved the key. The node then loads the key, and the status does not show that.
 		if validator.HasMovedKey() && validator.Node != nil && validator.Node.Address != validator.Identity.Address {
 			if _, keyIsInSet := observed.ConsensusSet.Find(validator.Node.Address); keyIsInSet {
 				return fault.New(fault.Refused, "%s is not stopped, because its node runs with key %s of the consensus set",
@@ -281,8 +283,9 @@ func checkRecentVotes(
 			}
 			switch podGoneHeight := history.podGoneHeights[validator.Ordinal]; {
 			case history.halted && observed.NodeStates.Layout.IsRetired(validator.Ordinal):
-				// The pod may start. Its validator was removed and has no stake, but the StatefulSet cannot start the pods
-				// with higher ordinals without it, and the halted chain needs those.
+				// The pod may start, although its validator was removed and has no stake. A StatefulSet cannot skip an
+				// ordinal, so the pods with higher ordinals can start only together with this pod, and the halted chain
+				// needs them.
 			case validator.SetEntry == nil: // the validator signed while it was in the set, and cannot sign now
 				return fmt.Sprintf("the key of %s to sign nothing for %d blocks: it signed block %d of %d%s",
 					displayName, plan.UnsignedBlocksBeforeHandover, commit.Height, lastHeight,

@@ -49,7 +49,8 @@ func checkFollowerRestartable(ctx context.Context, session *step.Session, nodeSt
 	case transition.TraitsOf(pendingWork).ReplacesData:
 		return fault.New(fault.Refused, "its resync is unfinished")
 	}
-	// bases maps the revision of the pending pod template to the working revision to which the image is added instead.
+	// The current pod template might have undeployed changes. The recovery then adds the image to an earlier revision
+	// that is known to work, the base. bases maps the current template's revision to that base.
 	bases := map[string]string{nodeState.TemplateRevision: rollout.NewPlanner(session.Network, nodeStates).BaseForImage(ordinal, image)}
 	return cmp.Or(restartcheck.CheckDeletionCanFinish(nodeState.Pod, session.Now()), plan.CheckRecovery(session.Network, nodeStates, nodes, image),
 		session.RestartChecker(nodeStates).RequireRestartable(ctx, upgrade.RestartsToCheck(session, nodeStates, nodes, image, bases)...))

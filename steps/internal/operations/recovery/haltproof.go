@@ -49,8 +49,10 @@ type haltProof struct {
 }
 
 // proveHalt waits until none of the network's validators can be contributing to blocks, and returns the highest block
-// of any node. It is not enough that a node is unreachable. Otherwise a NetworkPolicy or a wrong spec.chain.rpc would
-// cause all validators of a running chain to be restarted together.
+// of any node.
+//
+// An unreachable node is not evidence of a halt. A NetworkPolicy or a wrong spec.chain.rpc can make all nodes
+// unreachable while the chain runs, and the recovery would then restart all validators of a running chain.
 func (r *recovery) proveHalt(ctx context.Context) (height int64, err error) {
 	proof := &haltProof{recovery: r, highestBlockSeenAt: time.Now(), stoppedPods: map[types.UID]bool{}}
 	var missingEvidence string
@@ -76,8 +78,9 @@ func (p *haltProof) poll(ctx context.Context, blockMonitor *step.BlockMonitor) (
 		return "", err
 	}
 	p.noteHeight(observed.Height)
-	// One block above the first height does not show that the chain runs. A crash-looping node responds only now and
-	// then. It might have had that block all along, and been down during the first poll.
+	// One block above the first height does not show that the chain runs. Suppose that the chain is halted, and only a
+	// crash-looping node has block 101. That node is down during the first poll, which reads height 100 from the other
+	// nodes. A later poll reaches it and reads height 101, although no block was produced.
 	switch {
 	case guardswitch.DisabledByTest("halt-proof"):
 		return "", nil
@@ -139,7 +142,8 @@ func (p *haltProof) pollWithoutSyncedNode(ctx context.Context) (missingEvidence 
 
 // lacksQuorum reports whether the validators in possibleSigners are too few to produce blocks: they lack a quorum even
 // of this network's own voting power. They could still have a quorum together with validators outside the network,
-// whose state is unknown. As further evidence, none of their pods must be ready.
+// whose state is unknown. So the function requires further evidence: each of their pods must be unready, on a
+// Kubernetes node that still responds.
 func (p *haltProof) lacksQuorum(nodeStates *workload.NodeStates) bool {
 	var power quorum.Power
 	for _, rosterEntry := range p.session.Network.Status.Roster {
@@ -165,8 +169,9 @@ func (p *haltProof) describeStartingPod(nodeStates *workload.NodeStates) string 
 	for _, ordinal := range nodeStates.ExpectedNodes() {
 		pod, limit := nodeStates.ByOrdinal[ordinal].Pod, plan.DefaultRestartTime
 		record := network.TransitionOf(p.session.Network, ordinal)
-		// A pod that is still starting gets extra time, because a restart would discard its progress. That is not
-		// needed if this run resumes the recovery that has created the pod, because the pod is then not replaced again.
+		// A pod that is still starting gets extra time, because the recovery would replace it and discard its progress.
+		// The exception is a pod that an interrupted recovery has created: this run continues that recovery, and keeps
+		// the pod.
 		keepsPod := transition.TraitsOf(record).RestartsAtHalt && p.ResumesEarlierRun && !gate.NeedsPodReplacement(nodeStates.ByOrdinal[ordinal], record)
 		replaceable := pod != nil && !keepsPod
 		if replaceable && !workload.IsReady(pod) && gate.RunsWithoutCrash(pod) {

@@ -98,7 +98,8 @@ func checkRecovery(
 	if err != nil {
 		return nil, err
 	}
-	// bases has an entry for each pending pod template that the recovery does not deploy.
+	// If a pod template has undeployed changes that the recovery leaves out, bases maps it to the earlier, working
+	// revision that gets the image instead.
 	deploysLatestTemplates := len(bases) == 0
 	if finding, found := hazards.FirstRestartBlocker(deploysLatestTemplates); found {
 		// A rolling restart is impossible on a halted chain, so the advice names the recover command instead.

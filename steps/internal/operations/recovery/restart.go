@@ -54,8 +54,9 @@ func planTransitions(
 }
 
 // validatorsToRestart returns the validators that a recovery restarts. It leaves out two kinds of validators, because
-// their next pod could not start, and the chain might resume without them. The first kind is being removed, and its
-// keys were destroyed. The second kind is jailed, and its private key was removed.
+// their next pod could not start, and the chain might resume without them:
+//   - a validator that is being removed, and whose keys were destroyed
+//   - a jailed validator whose private key was removed
 func validatorsToRestart(ctx context.Context, session *step.Session, nodeStates *workload.NodeStates) roster.Ordinals {
 	return slices.DeleteFunc(plan.NodesToRecover(session.Network, nodeStates, session.DesiredValidators), func(o int) bool {
 		rosterEntry := network.RosterEntryOf(session.Network, o)
@@ -100,8 +101,9 @@ func (r *recovery) takeBaselines(ctx context.Context, nodeStates *workload.NodeS
 	}
 	for o, t := range batch {
 		status, responds := nodes[o]
-		// Height 1 stands for "had some data". It is not recorded for a pod with the wrapper rollcall-node, because the
-		// wrapper refuses to start on an empty volume. Such a node might therefore be down because it has no data.
+		// A validator in the consensus set must have had chain data, even if its node is down now. Record height 1,
+		// which stands for "had some data". The exception is a pod with the wrapper rollcall-node. The wrapper refuses
+		// to start on an empty volume, so a lack of data might be the very reason why that node is down.
 		if !responds && r.isInConsensusSet(o) && !nodepod.UsesWrapper(workload.NodeContainer(nodeStates.ByOrdinal[o].Pod)) {
 			status.Height = 1
 		}
@@ -232,8 +234,8 @@ func (r *recovery) writeTemplates(ctx context.Context, batch roster.Ordinals) er
 	if err := plan.CheckRecovery(r.session.Network, nodeStates, batch, record.Image); err != nil && r.ResumesEarlierRun {
 		return step.NeedsUser(batch, err)
 	}
-	// Bases lists the pending pod templates that must not be deployed, each with the working revision that gets the
-	// image instead.
+	// A pod template might have undeployed changes that the recovery must leave out. Bases maps each such template to
+	// the earlier, working revision that gets the image instead.
 	deployment := rollout.ImageDeployment{Image: record.Image, HaltedNodes: batch}
 	if deployment.Bases, err = upgrade.BaseRevisions(ctx, r.session, nodeStates, batch, record.Image, upgrade.PhaseAtHalt); err != nil {
 		return err
@@ -301,9 +303,12 @@ func (r *recovery) skipRunningValidators(ctx context.Context, batch roster.Ordin
 	})
 }
 
-// mightBeVoting reports whether a validator might be voting on a chain that was halted at the given height, and has resumed.
-// A node that has failed at that height can stay ready, so readiness counts as evidence only until the chain has
-// produced two more blocks.
+// mightBeVoting reports whether a validator might be voting on a chain that was halted at the given height, and has
+// resumed.
+//
+// A node with a block above that height counts as voting. For a node without such a block, a ready pod counts only
+// until the chain has produced two more blocks. After that, the node is probably stuck at the height of the halt, and a
+// stuck node can stay ready.
 func mightBeVoting(observed *census.Census, ordinal int, nodeState workload.NodeState, height int64) bool {
 	validator := observed.Get(ordinal)
 	if validator == nil || validator.Node == nil {
@@ -367,7 +372,7 @@ func (r *recovery) verifyGroup(ctx context.Context, batch roster.Ordinals) error
 
 // isInConsensusSet reports whether a validator is in the consensus set. Only the proven restart of such a validator
 // shows that the chain has resumed, because it needs signatures in new blocks. Other restarts, such as that of a
-// validator whose key has moved to another network, count as proven without new blocks.
+// validator whose key has moved to another ValidatorNetwork, count as proven without new blocks.
 func (r *recovery) isInConsensusSet(ordinal int) bool {
 	rosterEntry := network.RosterEntryOf(r.session.Network, ordinal)
 	return rosterEntry != nil && plan.WasInConsensusSet(*rosterEntry)
@@ -396,7 +401,8 @@ func (r *recovery) newAbortCheck(height int64) func(context.Context, restart.Pol
 
 // allFailuresAreTransient reports whether every failing pod of the recovery has exited for a cause that passes by
 // itself. For example, the wrapper rollcall-node does not start a node with a new key while the node's peers are down.
-// The kubelet's back-off might then keep that node down for longer than the peers need to start.
+// The node exits, and the kubelet's back-off can keep it down for a while even after the peers have started. That delay
+// is not a failure of the recovery.
 func (r *recovery) allFailuresAreTransient() bool {
 	return r.LastCensus != nil && !slices.ContainsFunc(network.NodesInTransition(r.session.Network), func(o int) bool {
 		pod := r.LastCensus.NodeStates.ByOrdinal[o].Pod

@@ -66,7 +66,7 @@ func (rs *resyncer) dataURL(
 // too.
 func (rs *resyncer) compareAppHashes(ctx context.Context, observed *census.Census, ordinal int, request v1alpha1.ResyncRequest) {
 	rs.session.CompareAppHashes(ctx, observed)
-	isMarkedSource := func(validator census.Validator) bool {
+	isDivergedSource := func(validator census.Validator) bool {
 		if validator.Node == nil || validator.Divergence == "" {
 			return false
 		}
@@ -75,7 +75,7 @@ func (rs *resyncer) compareAppHashes(ctx context.Context, observed *census.Censu
 	}
 	validator := observed.Get(ordinal)
 	mayOverrule := request.KeepOld && observed.IsHalted()
-	if mayOverrule && validator.Divergence == "" && slices.ContainsFunc(observed.Validators, isMarkedSource) {
+	if mayOverrule && validator.Divergence == "" && slices.ContainsFunc(observed.Validators, isDivergedSource) {
 		validator.Divergence = "the node has another app hash than the source of its resync"
 	}
 }

@@ -46,8 +46,9 @@ func requirePodVariables(ctx context.Context, clients *kube.Clients, podName, sn
 }
 
 // requireJobVariables returns an error if a download Job could not resolve the URL's placeholders. A variable comes
-// from one of two Secrets. Those from chain.CredentialSecret are checked, because this process has them in its own
-// environment too. Those from nodepod.SnapshotSecret, in which kubectl rollcall stores URLs, cannot be checked.
+// from one of two Secrets:
+//   - The variables of chain.CredentialSecret are checked, because this process has them in its own environment too.
+//   - The variables of nodepod.SnapshotSecret, in which kubectl rollcall stores URLs, cannot be checked.
 func requireJobVariables(snapshotURL string) error {
 	for _, name := range chain.CredentialVariables(snapshotURL) {
 		if _, err := chain.FillCredentials("{" + name + "}"); err != nil && nodepod.SecretForEnvVar(name) == chain.CredentialSecret {

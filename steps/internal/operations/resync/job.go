@@ -90,10 +90,11 @@ func (rs *resyncer) planJob(
 	switch {
 	case err != nil:
 		return request, err
-		// VolumeWarning is set if the next pod might get a different volume. That volume would lack the signing state,
-		// so the pod could vote again at the last height that the validator has signed. Refuse the resync if the chain
-		// stays at that height, because it is halted or pauses. Otherwise only warn.
 	case completed.VolumeWarning != nil && validator.SetEntry != nil && (observed.IsHalted() || rs.session.MayPauseChain()):
+		// VolumeWarning is set if the next pod might get a different volume, which lacks priv_validator_state.json. The
+		// node would then not know which height it has signed last. A running chain has moved past that height by the
+		// time the node starts, so a warning is enough. But a halted or paused chain is still at that height, and the
+		// node could sign it a second time. So refuse the resync.
 		return request, completed.VolumeWarning
 	case completed.VolumeWarning != nil:
 		rs.session.Warn(step.ErrorAdvice(completed.VolumeWarning))
@@ -134,7 +135,7 @@ func (r *jobReplacer) createJob(ctx context.Context, planned v1alpha1.ResyncRequ
 		return kube.WrapAPIError(err, "get", "pods", ns, r.session.Common.Pod)
 	}
 	request.ChainID = r.session.Network.Spec.Chain.ChainID
-	// Give the Job the RPC URLs of a few other validators.
+	// Give the Job the RPC URLs of a few other validators, with which it confirms the archive's last block.
 	const maxRPCEndpoints = 3
 	for _, entry := range r.session.Network.Status.Roster {
 		// A URL with a password, which contains "@", must not appear in the Job's spec.
@@ -199,9 +200,9 @@ func (r *jobReplacer) installNewData(ctx context.Context) (*nodeapi.ResyncStatus
 	return report, err
 }
 
-// checkNoMissedUpgrade ends a resync whose Job would start after a chain upgrade that the stopped node has missed. The
-// previous binary cannot open the new data, and the new binary cannot return to the previous data. A Job that already
-// exists may continue.
+// checkNoMissedUpgrade ends a resync whose Job would start after a chain upgrade that the stopped node has missed. Such
+// a resync would have no way back: the new data needs the binary from after the upgrade, and the previous data needs
+// the binary from before it. A Job that already exists may continue.
 func (r *jobReplacer) checkNoMissedUpgrade(ctx context.Context) error {
 	missedUpgrade, ns := rollout.UpgradeThatOutdates(r.session.Network, r.PendingTransition(r.ordinal).ToRevision, ""), r.session.Clients.Namespace
 	if missedUpgrade == nil {

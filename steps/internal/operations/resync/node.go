@@ -184,11 +184,11 @@ func (r *wrapperReplacer) pollNewData(ctx context.Context, pod *corev1.Pod) (pro
 	case !workload.IsReady(pod), log.Prepared == nil && log.Sync == nil && !r.hasLog(ctx, pod):
 		// Keep waiting: the pod is still starting, or its log cannot be read.
 	case result.report != nil && result.report.Phase == nodeapi.StateSyncing:
-		// The ready pod must be running on the new data: to return to the previous data, the container would have had
-		// to restart.
+		// This container has reported a state sync, and is now ready. It must be running on the new data, because a
+		// return to the previous data restarts the container, and the log would then be that of the next container.
 		result.Done = true
 	case log.Prepared != nil && log.Prepared.SupportsRollback:
-	// Keep waiting: this version of rollcall-node logs its result repeatedly, so a later poll finds it.
+		// Keep waiting: this version of rollcall-node logs its result repeatedly, so a later poll finds it.
 	default:
 		// The result must be in the middle of the log, but readReports reads only the head and the tail. Restart the
 		// pod, so that the next container logs the result again.

@@ -148,8 +148,8 @@ func (r *jobReplacer) checkSafeToDiscard(ctx context.Context, newDataWorks bool)
 		return errors.Join(errors.New("the chain's pace is unknown"), err)
 	}
 	const restartsNeeded = 3 // one restart's time for the pod, one for the Job, and one as a margin
-	// Ask the chain how many blocks the validator can still miss. The JailHeight in the status is not enough, because
-	// it is unset if the validator was not signing before the resync.
+	// Ask the chain how many blocks the validator can still miss. The status might have recorded that limit as
+	// JailHeight when the resync began, but it has not if the validator was not signing then.
 	blocksLeft, err := gate.JailBudget(ctx, r.session, observed, observed.Get(r.ordinal))
 	if err != nil || (blocksLeft >= 0 && blocksLeft < restartsNeeded*r.RestartBlocks(observed)) {
 		return errors.New("another restart could get the validator jailed")

@@ -76,8 +76,9 @@ func (rs *resyncer) replaceData(ctx context.Context, ordinal int) error {
 	if !isFinal(ctx, cause) {
 		return cause
 	}
-	// Remove the request. If it stayed, and the pod later got an empty volume, the request would be carried out again,
-	// with a minimum signing height that is outdated by then.
+	// Remove the request. Suppose that it stayed, and that the pod got an empty volume weeks later. The request would
+	// be carried out again. It contains the height above which the validator may sign, and that height would be far too
+	// low by then to prevent a double signature.
 	if err := replacer.removeRequest(ctx); err != nil {
 		return errors.Join(err, cause)
 	}
@@ -94,8 +95,8 @@ func (rs *resyncer) replaceData(ctx context.Context, ordinal int) error {
 	// The resync has failed, but the node has its previous data.
 	rs.session.RecordEvent(ctx, network.EventWarning, "ResyncRefused", displayName+" keeps its chain data: "+step.ErrorLine(cause))
 	var err error
-	// A resync has a jail deadline or pauses the chain only if the previous data was thought to work. In that case,
-	// wait until the validator signs with that data again.
+	// Wait until the validator signs again, but only if its previous data was thought to work when the resync began.
+	// Only such a resync has a JailHeight (the deadline for avoiding a jailing), or pauses the chain.
 	if pending := rs.PendingTransition(ordinal); pending.JailHeight > 0 || pending.Pause {
 		err = rs.awaitPlannedRevision(ctx, ordinal)
 		if err == nil {
@@ -193,9 +194,9 @@ func (rs *resyncer) replacerOf(ordinal int) dataReplacer {
 	return &wrapperReplacer{rs, ordinal}
 }
 
-// Finish continues the resync of an earlier run. It cancels the resync if that run has not deleted the pod and the pod
-// is ready, because that run's quorum checks are out of date by now. Resyncs run one at a time, so batch holds one
-// ordinal.
+// Finish continues the resync of an earlier run. If that run has not deleted the pod yet, and the pod is ready, Finish
+// cancels the resync instead. The earlier run's quorum check is out of date, so the pod must not be stopped on its
+// basis. Resyncs run one at a time, so batch holds one ordinal.
 func Finish(ctx context.Context, s *step.Session, runner *restart.Runner, batch roster.Ordinals, workloads *workload.NodeStates) error {
 	rs, ordinal := &resyncer{Runner: runner, session: s}, batch[0]
 	current, pending := workloads.ByOrdinal[ordinal], runner.PendingTransition(ordinal)

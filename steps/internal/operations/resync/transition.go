@@ -45,8 +45,10 @@ func (rs *resyncer) isAlreadyInProgress(ordinal int, current workload.NodeState,
 }
 
 // hasBegun reports whether a resync has stopped its validator. The Transition names the pod to stop, so the resync has
-// begun if that pod is gone. But a later stage names the new pod, to stop it again for the restore or deletion of the
-// previous data. Replaced and Conclusion identify those later stages.
+// begun if that pod is gone.
+//
+// That test is not enough in the later stages. To restore or delete the previous data, the resync must stop the new pod
+// too, so the Transition then names a pod that still exists. The fields Replaced and Conclusion identify those stages.
 func hasBegun(current workload.NodeState, pending *v1alpha1.Transition) bool {
 	stopped := !gate.OldPodStillExists(current, pending) || !current.ExpectsPod
 	return stopped || pending.Resync.Replaced || pending.Resync.Conclusion != ""
@@ -113,8 +115,8 @@ func (rs *resyncer) checkNoConflictingWork(observed *census.Census, ordinal int)
 			WithAdvice("%s to finish it, or run the command with its options",
 				remedy.Wait.WithText("wait for reconcile"))
 	case pending.Side == plan.SideIn && gate.OldPodStillExists(current, pending):
-		// The validator's key is arriving from another network, and the pod does not have it yet. Only the handover
-		// operation may start a pod with that key for the first time.
+		// The validator's key is arriving from another ValidatorNetwork, and the pod does not have it yet. Only the
+		// handover operation may start a pod with that key for the first time.
 		return fault.New(fault.Refused, "the handover of %s is unfinished: %s", observed.DisplayName(ordinal),
 			network.AdviceFromMessage(rs.session.Network, pending.Stalled))
 	}
@@ -122,14 +124,15 @@ func (rs *resyncer) checkNoConflictingWork(observed *census.Census, ordinal int)
 }
 
 // planRevision chooses the StatefulSet revision of the next pod. The pod keeps its revision, except in two cases, in
-// which it gets the current template. The first case is a binary that predates a chain upgrade, and so cannot run on
-// the new data. The second is a pod that crashes, and whose StatefulSet can no longer create a pod of the same
-// revision.
+// which it gets the current pod template:
+//   - Its binary predates a chain upgrade, and so cannot run on the new data.
+//   - The pod crashes, and its StatefulSet can no longer create a pod of the same revision.
 func (rs *resyncer) planRevision(ctx context.Context, observed *census.Census, validator census.Validator) (*v1alpha1.Transition, error) {
 	current := observed.NodeStates.ByOrdinal[validator.Ordinal]
 	if rollout.UpgradeThatOutdatesPod(rs.session.Network, current) == nil {
-		// For a crashing pod, it would not help to ask the user to deploy the template with a rolling restart first:
-		// the new pod would fail on the damaged data, and be rolled back.
+		// If the StatefulSet can create only pods of the current template, the user is normally asked to deploy that
+		// template with a rolling restart first. For a crashing pod, that would not help: the new pod would fail on the
+		// damaged data too, and be rolled back.
 		canOnlyCreateCurrent := current.NextPodRevision == current.TemplateRevision && !current.CanCreateRevision(current.PodRevision)
 		useCurrentTemplate := canOnlyCreateCurrent && current.Pod != nil && workload.IsCrashLooping(current.Pod)
 		return gate.PlanRestart(ctx, rs.session, observed, validator,
@@ -165,9 +168,11 @@ func otherSyncedPods(observed *census.Census, ordinal int) (pods []*corev1.Pod) 
 // just as the wait begins.
 var safeStopTimeout = step.WaitLimit{Blocks: 2 * plan.UnsignedBlocksBeforeHandover, MinDuration: time.Minute}
 
-// beginWhenSafe waits until a validator may be stopped, and records its resync in the status. If the key has stopped
-// voting, the resync gets a minimum signing height, which keeps the node from signing earlier heights again. The volume
-// might have lost its priv_validator_state.json, which normally ensures that.
+// beginWhenSafe waits until a validator may be stopped, and records its resync in the status.
+//
+// If the key has stopped voting, the volume might be damaged, and might have lost priv_validator_state.json. That file
+// keeps a node from signing a height twice. As a substitute, the resync records the current height as MinSigningHeight,
+// and the node signs only above it.
 func (rs *resyncer) beginWhenSafe(ctx context.Context, ordinal int, request v1alpha1.ResyncRequest) error {
 	request.ID = fmt.Sprintf("%s-%d", rs.session.Now().UTC().Format("20060102-150405"), rs.session.LockHold.Token())
 	var planned *v1alpha1.Transition
@@ -237,7 +242,9 @@ func setSafeguards(planned *v1alpha1.Transition, observed *census.Census, valida
 }
 
 // hasStaleHaltHeight reports whether a resync would deploy a pod template whose halt height is below the height of the
-// new data. After an upgrade, halt-height stays in the template of a node that has not reached that height.
+// new data. Suppose that an upgrade set halt-height 1000 on all nodes, and this node broke at height 990. The setting
+// has stayed in its template, because the node never reached that height. It would stop the node as soon as it starts
+// on the new data.
 func hasStaleHaltHeight(observed *census.Census, ordinal int, planned *v1alpha1.Transition) bool {
 	current := observed.NodeStates.ByOrdinal[ordinal]
 	staleHaltHeight := current.HaltHeight > 0 && current.HaltHeight < observed.Height
@@ -272,7 +279,8 @@ func wereFieldsPruned(sent, stored *v1alpha1.ResyncRequest) bool {
 // quorum without it, or its key has stopped voting. In any other state, the key votes although the pod does not work,
 // so another process might have the key.
 func (rs *resyncer) checkSafeToStop(observed *census.Census, validator *census.Validator, blocksLeft int64, stoppedVoting bool) error {
-	if err := plan.CheckResync(rs.session.Network, observed, validator, blocksLeft); err != nil || observed.IsHalted() || guardswitch.DisabledByTest("resync-quorum") {
+	err := plan.CheckResync(rs.session.Network, observed, validator, blocksLeft)
+	if err != nil || observed.IsHalted() || guardswitch.DisabledByTest("resync-quorum") {
 		return err
 	}
 	// A node that has just started might not be voting yet, which must not be taken as evidence of damaged data.
@@ -282,8 +290,9 @@ func (rs *resyncer) checkSafeToStop(observed *census.Census, validator *census.V
 	}
 	votedLast := len(observed.Commits) > 0 && observed.Commits[len(observed.Commits)-1].Voted(validator.Identity.Address)
 	votesFromOwnPod := votedLast && (workload.IsReady(validator.Pod) || observed.IsDownButCovered(*validator))
-	// A validator that has just restarted, or has voted nil, does not count as signing yet. Wait until it does, because
-	// only then does the resync get a deadline that protects it from jailing.
+	// A validator that has just restarted, or has voted nil, does not count as signing yet. A resync that began now
+	// would get no JailHeight, and so would not return to the previous data in time to avoid a jailing. So wait until
+	// the validator signs.
 	signsIrregularly := observed.SignedRecently(validator.Identity.Address) && !observed.IsSigning(*validator)
 	if !stoppedVoting && (!votesFromOwnPod || signsIrregularly) {
 		return fault.New(fault.Refused, "the key of %s has voted within the last %d blocks, but does not sign from a ready pod",

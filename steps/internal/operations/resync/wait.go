@@ -175,8 +175,8 @@ func (rs *resyncer) mustRevertNow(observed *census.Census, validator *census.Val
 	if observed.BlockInterval <= 0 || !observed.IsMissingBlocks(validator.Identity.Address) {
 		return false
 	}
-	// MinSigningHeight is set if the validator had stopped signing before the resync. The previous data is then no
-	// better, so keep the new data once the node has caught up on it.
+	// MinSigningHeight is set if the validator had already stopped signing with its previous data. A return to that
+	// data is then unlikely to help. So keep the new data if the node has caught up with it.
 	synced, _ := observed.IsSynced(validator)
 	newDataIsBetter := synced && pending.MinSigningHeight > 0 && pending.Resync.Replaced
 	if newDataIsBetter && !guardswitch.DisabledByTest("resync-that-has-caught-up") {
