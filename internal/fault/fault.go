@@ -109,8 +109,10 @@ func (e *Error) Because(format string, args ...any) *Error {
 	return e
 }
 
-// Wrap adds err as the cause of the failure. It differs from Because only if err already has a cause from a call of
-// Because. Describe then puts that inner cause into Report.Cause, and the rest of err into Report.Summary.
+// Wrap adds err as the cause of the failure. It differs from Because only in how Describe splits the message, and only
+// if err has a cause of its own. Suppose that the failure is "upgrade failed", and err is New(code, "pod is not
+// ready").Because("no such image"). With Wrap, Report.Summary is "upgrade failed: pod is not ready", and Report.Cause
+// is "no such image". With Because, Report.Summary would be only "upgrade failed".
 func (e *Error) Wrap(err error) *Error {
 	e.Err = Wrap(err, "%w", e.Err)
 	return e

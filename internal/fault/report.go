@@ -17,8 +17,8 @@ type Report struct {
 	Commands []remedy.Command
 }
 
-// Describe splits an error into a Report. The report contains all text of err.Error(), except duplicate advice, and
-// generic advice that more specific advice replaces. The advice of the innermost error comes first.
+// Describe splits an error into a Report. The report contains all text of err.Error(), but repeated advice appears only
+// once, and generic advice is dropped if other advice follows it. The advice of the innermost error comes first.
 func Describe(err error) Report {
 	var statements []segment
 	var adviceLines []remedy.Advice
@@ -42,9 +42,11 @@ func Describe(err error) Report {
 	return report
 }
 
-// Message returns an error's text as a remedy.Advice, which keeps the suggested commands in the text as data. If the
-// text ends with advice that contains a command line, Message drops the advice that repeats later advice, and the
-// generic advice of Error.WithDefaultAdvice.
+// Message returns an error's text as a remedy.Advice, which keeps the suggested commands in the text as data. The text
+// is normally complete. But if it ends with advice that contains a command line, Message drops two kinds of earlier
+// advice:
+//   - advice that is repeated later in the text
+//   - the generic advice of Error.WithDefaultAdvice
 func Message(err error) remedy.Advice {
 	if err == nil {
 		return remedy.None

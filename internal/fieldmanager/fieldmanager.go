@@ -122,9 +122,11 @@ func fieldPath(names []string) (p fieldpath.Path) {
 	return p
 }
 
-// ReleaseField gives up the ownership of the field at path for all writers of KindRollcall and KindManual, and reports
-// whether any of them owned the field. Otherwise a later server-side apply of a manifest would fail with a conflict,
-// unless it is forced.
+// ReleaseField removes the writers of KindRollcall and KindManual as owners of the field at path, and reports whether
+// any of them owned the field.
+//
+// Suppose that Rollcall has scaled a StatefulSet, and so owns spec.replicas. A later server-side apply of a manifest
+// with another count fails with a conflict, unless it is forced. After the release, that apply succeeds.
 func ReleaseField(fields []metav1.ManagedFieldsEntry, path ...string) (out []metav1.ManagedFieldsEntry, changed bool) {
 	for _, entry := range fields {
 		if WriterOf(entry).Kind != KindManifest && OwnsField(entry, path...) {

@@ -13,8 +13,10 @@ import (
 )
 
 // This file determines which deployment tool, such as Helm, Flux or Argo CD, manages an object. Such a tool may
-// overwrite Rollcall's changes from its own source, such as Git or a Helm release. An entry of a Secret is one of its
-// data keys. Items of metadata.managedFields are always called managedFields entries.
+// overwrite Rollcall's changes from its own source, such as Git or a Helm release.
+//
+// In this file, "entry" alone means one data key of a Secret. An item of metadata.managedFields is called a
+// "managedFields entry".
 
 // The field manager names with which Flux and Argo CD apply plain manifests.
 const (
@@ -135,9 +137,11 @@ func GitOpsAppliedAt(object metav1.Object) (at time.Time) {
 	return at
 }
 
-// ShareWithGitOps makes Flux or Argo CD a co-owner of the fields that Rollcall owns below a path. A server-side apply
-// removes only fields that its own manager owns. Without the shared ownership, a user could not remove those fields
-// with a Git commit.
+// ShareWithGitOps makes Flux or Argo CD a co-owner of the fields that Rollcall owns below a path.
+//
+// Suppose that Rollcall has added an environment variable to a pod template, and a user wants a Git commit to remove
+// it. The tool deploys the commit by server-side apply, which removes only fields that the tool owns. So the variable
+// would stay, unless the tool owns it too.
 func ShareWithGitOps(fields []metav1.ManagedFieldsEntry, path ...string) []metav1.ManagedFieldsEntry {
 	toolIndex := slices.IndexFunc(fields, func(e metav1.ManagedFieldsEntry) bool {
 		return isGitOps(e) && e.Operation == metav1.ManagedFieldsOperationApply

@@ -30,7 +30,8 @@ type publicKeyJSON struct {
 
 // ParsePublic parses a public consensus key, for a validator with a remote signer. It accepts
 // {"type":"tendermint/PubKeyEd25519","value":"..."} and {"@type":"/cosmos.crypto.ed25519.PubKey","key":"..."}. It
-// rejects bare base64 even if the length is right, because some signers store private seeds in that format.
+// rejects bare base64 even if the length is right. Some signers store a private seed as bare base64, and a seed has the
+// same length as a public key, so the two cannot be told apart.
 func ParsePublic(content []byte) (ed25519.PublicKey, error) {
 	const errPrefix = "not a public key: "
 	text, _ := toUTF8(content)

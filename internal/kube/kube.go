@@ -26,8 +26,8 @@ import (
 )
 
 // RequestTimeout bounds an API request, unless a user has set --request-timeout. An operation holds a lock on its
-// validator network, and must renew that lock before its TTL ends. The timeout is far below a third of the shortest TTL,
-// so that a renewal request that hangs fails long before the lock expires.
+// validator network. The lock expires after its time to live (TTL), unless the operation renews it with an API request.
+// This timeout is far below a third of the shortest TTL, so a renewal that hangs fails long before the lock expires.
 const RequestTimeout = 5 * time.Second
 
 const namespaceFile = "/var/run/secrets/kubernetes.io/serviceaccount/namespace"

@@ -10,8 +10,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// The timeouts for an interactive login. MemberLoginTimeout applies to each cluster of a network that spans several
-// clusters. It is short, so that an unreachable cluster does not delay a command that could use the other clusters.
+// The timeouts for an interactive login. MemberLoginTimeout applies to each member cluster, which is one of the
+// Kubernetes clusters of a validator network that spans several. It is short, so that an unreachable cluster does not
+// delay a command that could use the other clusters.
 const (
 	LoginTimeout       = 10 * time.Minute
 	MemberLoginTimeout = time.Minute

@@ -81,7 +81,8 @@ func (f failFastTransport) send(request *http.Request) (*http.Response, error) {
 		f.down, f.lastResponseAt = false, time.Now()
 	case isForwardedToPod(request): // a timeout may be the fault of the pod or its kubelet
 	case time.Since(start) > RequestTimeout*4/5 && !f.lastResponseAt.After(start):
-		// A failure this close to the deadline counts as a timeout, and no other request got a response meanwhile.
+		// The request failed close to its deadline, which counts as a timeout. No other request got a response while it
+		// was waiting, so the whole server seems to be down.
 		f.down = true
 	}
 	return response, err

@@ -15,9 +15,10 @@ import (
 // ErrAddressNotAllowed is the error for a request that OutsideClusterTransport refuses to send.
 var ErrAddressNotAllowed = errors.New("outside the cluster, only Service names and HTTPS addresses are queried")
 
-// OutsideClusterTransport sends requests from a user's computer to URLs that come from Kubernetes objects. Someone else
-// might have written such a URL, and must not be able to direct requests at plain HTTP services on the user's local
-// network. The transport therefore reaches Services and pods through the API server, and other hosts only by HTTPS.
+// OutsideClusterTransport sends requests from a user's computer to URLs that come from Kubernetes objects. Suppose that
+// an attacker has written the URL http://192.168.0.1/ into such an object. The user's computer must not send a request
+// to that address on its own local network. The transport therefore reaches Services and pods through the API server,
+// and other hosts only by HTTPS.
 type OutsideClusterTransport struct{ Clients *Clients }
 
 var directTransport = proxy.Transport()

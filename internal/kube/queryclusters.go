@@ -17,8 +17,9 @@ const SlowClusterWait = time.Second
 // a timer's channel. QueryClusters returns early when the first such timer fires, or when ctx is done.
 //
 // After an early return, the unfinished queries are missing from the results, but they continue until queryTimeout has
-// passed. A query can also write, to bring its cluster up to date. If it were canceled as soon as the faster clusters
-// had responded, a slow cluster would never catch up.
+// passed. They are not canceled, because a query may also write to its cluster, to bring an outdated copy of an object
+// up to date. Suppose that one cluster always responds last. If every early return canceled its query, the copy in that
+// cluster would never be updated.
 func QueryClusters[C, T any](
 	ctx context.Context, queryTimeout time.Duration, clusters []C, query func(context.Context, C) T, stopSignal func([]T) <-chan time.Time,
 ) []T {

@@ -29,8 +29,9 @@ func IsBriefFailure(err error) bool {
 	return false
 }
 
-// RetryIdempotentWrite calls write, and retries it while IsBriefFailure is true for the error. If no attempt succeeds, it
-// returns the first error. A later error could hide that the first attempt may have taken effect.
+// RetryIdempotentWrite calls write, and retries it while IsBriefFailure is true for the error. If no attempt succeeds,
+// it returns the error of the first attempt. Suppose that the first attempt loses its connection, and the second is
+// rejected. The rejection would suggest that nothing was written, although the first attempt may have taken effect.
 func RetryIdempotentWrite(ctx context.Context, write func() error) error {
 	firstErr := write()
 	if !IsBriefFailure(firstErr) {

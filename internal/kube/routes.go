@@ -137,8 +137,10 @@ func (rs *routeCache) race(ctx context.Context, proxy, forward route) (_ *http.R
 
 // mightBeFirewallError reports whether a firewall can explain an error of the proxy.
 //
-// A refused connection does not count, because it can mean that the chain node listens only on localhost. Port
-// forwarding would reach such a node, and the user would not learn that Rollcall's pods in the cluster cannot query it.
+// A refused connection does not count. Suppose that a chain node listens only on localhost, and so refuses the proxy's
+// connection. Port forwarding would still reach that node, and the user's command would succeed. But Rollcall's pods in
+// the cluster connect to the pod's IP address, and cannot query the node. The user must see the error to learn that.
+//
 // The API server reports a refused connection only in the text of the error.
 func mightBeFirewallError(err error) bool {
 	isUnreachable := apierrors.IsServiceUnavailable(err) || apierrors.IsInternalError(err) || apierrors.IsTimeout(err)

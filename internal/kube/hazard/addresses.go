@@ -105,7 +105,7 @@ func (s *search) isHeadless(name string) bool {
 }
 
 // checkRPCServices reports each Service through which Rollcall reaches a node's RPC server, if that Service omits pods
-// that are not ready.
+// that are not ready. On a halted chain, it is possible that no pod is ready, and Rollcall could then reach no node.
 func (s *search) checkRPCServices() {
 	for _, node := range s.nodes {
 		rpcURL, err := url.Parse(node.RPC)

@@ -66,8 +66,8 @@ func (s *search) doubleSignHeight(ctx context.Context, pod *corev1.Pod) (from se
 		}
 		// The last value counts, as in a sed command that replaces one value with another.
 		value := strings.TrimLeft(matches[len(matches)-1][1], "0")
-		// The first source is the chain node's container. Its flags and variables override the files, so a 0 there is
-		// final.
+		// A 0 normally lets the search continue with the next source. The exception is the first source, which is the
+		// chain node's container: its flags and variables override all files.
 		if value != "" || i == 0 {
 			return from, value
 		}

@@ -60,11 +60,12 @@ type Report struct {
 	Unchecked []Finding
 }
 
-// FirstRestartBlocker returns the first hazard that would keep a halted chain from resuming after a restart of its pods.
-// withTemplate is true if the new pods get the latest pod template instead of their current revision.
-func (r Report) FirstRestartBlocker(withTemplate bool) (Finding, bool) {
+// FirstRestartBlocker returns the first hazard that would keep a halted chain from resuming after a restart of its
+// pods. usesLatestPodTemplate is true if the new pods get the latest pod template instead of their current revision. A
+// hazard that the latest pod template has already fixed then does not count.
+func (r Report) FirstRestartBlocker(usesLatestPodTemplate bool) (Finding, bool) {
 	for _, f := range r.Findings {
-		if f.Kind == DoubleSignCheck && !(f.FixedInTemplate && withTemplate) {
+		if f.Kind == DoubleSignCheck && !(f.FixedInTemplate && usesLatestPodTemplate) {
 			return f, true
 		}
 	}

@@ -78,8 +78,9 @@ func (t fluxTarget) selects(set *appsv1.StatefulSet) bool {
 		has(t.LabelSelector, set.Labels) && has(t.AnnotationSelector, set.Annotations)
 }
 
-// missingRule returns the Flux ignore rule that must be added for the paths that no existing rule covers. format is the
-// YAML around that rule, with %s in the rule's place. The result is nil if all paths are covered.
+// missingRule returns the ignore rule that a Flux object still needs, so that Flux leaves some fields of a StatefulSet
+// alone. paths are those fields, and rules are the existing ignore rules. The result is nil if they cover all paths.
+// format is the YAML around the new rule, with %s in the rule's place.
 func missingRule(format string, requiredField versionedField, rules []fluxRule, set *appsv1.StatefulSet, paths []string) []missingSetting {
 	paths = slices.DeleteFunc(slices.Clone(paths), func(path string) bool {
 		return slices.ContainsFunc(rules, func(r fluxRule) bool { return r.Target.selects(set) && slices.Contains(r.Paths, path) })
@@ -139,8 +140,8 @@ func (p fluxPatch) removesStrategy() bool {
 }
 
 // checkFluxHealthChecks reports what is missing from the Kustomization that checks the health of the named
-// ValidatorNetwork. owner is the Kustomization that applies that ValidatorNetwork; it has no name if a HelmRelease
-// applies the network.
+// ValidatorNetwork. owner is the Kustomization that applies that ValidatorNetwork; owner.name is empty if a HelmRelease
+// applies the ValidatorNetwork instead.
 func (s *search) checkFluxHealthChecks(ctx context.Context, owner manager, name string, statefulSets []*appsv1.StatefulSet) {
 	kustomizations, err := s.listManagers(ctx, owner, "")
 	if err != nil {

@@ -94,8 +94,9 @@ func (s *search) checkGitOpsSettings(ctx context.Context, node Node) {
 		return
 	}
 	object := s.readManager(ctx, owner)
-	// For a Deployment, the only advice is to suspend the tool. Committing the new image in advance is no solution,
-	// because that would restart the pod.
+	// During an upgrade, Rollcall changes the Deployment's image, and the tool may revert it to the image in Git. The
+	// user cannot prevent that by committing the new image in advance, because a Deployment would restart its pod at
+	// once. So the only advice is to suspend the tool.
 	if workload.SourceWorkload(node.StatefulSet).Kind == roster.Deployment {
 		s.add(Finding{
 			Kind: GitOpsSelfHeal,
@@ -130,8 +131,9 @@ func (s *search) checkGitOpsSettings(ctx context.Context, node Node) {
 	}
 }
 
-// checkGitOpsGuard reports a missing GitOps guard: Rollcall's ValidatingAdmissionPolicy. It is needed because no
-// setting of Flux or Argo CD protects a pod template.
+// checkGitOpsGuard reports a missing GitOps guard: Rollcall's ValidatingAdmissionPolicy. The policy rejects a GitOps
+// tool's unsafe changes of a StatefulSet. It is needed because no setting of Flux or Argo CD keeps the tool from
+// overwriting a pod template that Rollcall has set.
 func (s *search) checkGitOpsGuard(ctx context.Context) {
 	if !s.needsGuard {
 		return
@@ -187,6 +189,8 @@ func FindHealthCheckGaps(ctx context.Context, clients *kube.Clients, vnet *v1alp
 	if !managed {
 		return Report{}
 	}
+	// With these settings, Rollcall does not restart pods for a committed pod template. The template is only "staged":
+	// it is in the StatefulSet, but no pod runs it.
 	if vnet.Spec.Drift.Templates == "" && !vnet.Spec.Drift.Rolls() {
 		scan.add(Finding{
 			Kind: GitOpsHealthChecks, Message: "a commit only stages a pod template, and " + owner.tool + " reports that as success",

@@ -1,5 +1,6 @@
-// Package hazard finds settings of a validator's workload that could halt the chain, delete a
-// signing state, or block an upgrade or a recovery, and returns the fix for each.
+// Package hazard finds settings of a validator's workload that could halt the chain, delete a signing state
+// (priv_validator_state.json, which prevents double-signing), or block an upgrade or a recovery, and returns the fix
+// for each.
 //
 // It recognizes Helm, Argo CD and Flux by their labels and annotations, and Kubernetes operators by owner references.
 // It cannot see settings in an image, in a Secret or on a volume, or what a script or a plain kubectl delete would
@@ -44,10 +45,14 @@ func FindUnpausedRollout(set *appsv1.StatefulSet) (Finding, bool) {
 	if r := strategy.RollingUpdate; r != nil && ptr.Deref(r.Partition, 0) >= max(ptr.Deref(set.Spec.Replicas, 1), 1) {
 		return Finding{}, false
 	}
-	// A GitOps tool may render the manifest from a chart that has no value for the partition. So advise a setting of
-	// the ValidatorNetwork instead of a patch.
+	// The usual advice is to set the partition. But a GitOps tool may render the manifest from a Helm chart that offers
+	// no way to set it. So advise spec.drift.templates of the ValidatorNetwork instead, with which Rollcall pauses the
+	// rollout itself.
 	if fieldmanager.GitOpsTool(set) != "" && metav1.GetControllerOf(set) == nil {
-		return Finding{Message: DescribeUnpausedRollout([]string{set.Name}), Advice: remedy.New("%s; reconcile then pauses the rollout", driftTemplatesAdvice)}, true
+		return Finding{
+			Message: DescribeUnpausedRollout([]string{set.Name}),
+			Advice:  remedy.New("%s; reconcile then pauses the rollout", driftTemplatesAdvice),
+		}, true
 	}
 	return Finding{
 		Message: DescribeUnpausedRollout([]string{set.Name}),

@@ -63,6 +63,7 @@ func readNodes(ctx context.Context, clients *kube.Clients, vnet *v1alpha1.Valida
 // other workload.
 func readStatefulSet(ctx context.Context, clients *kube.Clients, states *workload.NodeStates, ordinal int) (set *appsv1.StatefulSet, err error) {
 	switch {
+	// The validators share one StatefulSet. Auxiliary nodes, such as sentries, are not part of it.
 	case states.SharedStatefulSet != nil && !roster.IsAuxiliary(ordinal):
 		set = states.SharedStatefulSet
 	case states.Layout.HasPodTemplate(ordinal):

@@ -22,7 +22,10 @@ func (s *search) checkPodManagement(set *appsv1.StatefulSet) {
 // pods. The field is immutable, so the StatefulSet is recreated.
 func ParallelPolicyAdvice(set *appsv1.StatefulSet) remedy.Advice {
 	precondition := remedy.None
-	if set.Status.UpdatedReplicas < set.Status.Replicas { // the recreated StatefulSet would treat its undeployed template as the current revision
+	// Suppose that the pod template was edited, and the pods do not run it yet (it is "staged"). A recreated StatefulSet
+	// has no status, and takes that template as its current revision. Any pod that is lost afterwards would return with
+	// the untested template. So the user must deploy the template first.
+	if set.Status.UpdatedReplicas < set.Status.Replicas {
 		precondition = remedy.New("deploy the staged pod template with %s; then ", remedy.Roll())
 	}
 	return remedy.New("%sset podManagementPolicy: Parallel in its manifest, and recreate it, which keeps the pods: %s", precondition,

@@ -57,7 +57,7 @@ func SettingsConfigMap(pod corev1.PodSpec, container corev1.Container) (string, 
 
 // RequireSnapshots returns a fault.Refused error if the logs of the pods show that none of their nodes offers state
 // sync snapshots. It returns nil in case of doubt, such as for a log that is unreadable or rotated. It also returns nil
-// if a node has joined an existing chain, whose public nodes supply the snapshots.
+// if a node has joined a chain that already existed, because that chain's public nodes supply the snapshots.
 func RequireSnapshots(ctx context.Context, clients *kube.Clients, pods []*corev1.Pod) error {
 	var snapshotsDisabled, outdatedWrapper []string
 	for _, pod := range pods {

@@ -33,8 +33,9 @@ func SecretForEnvVar(variable string) string {
 }
 
 // MightHaveEnvVar reports whether a container might have an environment variable. It does not read the contents of
-// envFrom sources, but assumes that SnapshotSecret supplies all variables that begin with SnapshotPrefix, and that any
-// other source supplies all other variables.
+// envFrom sources, and instead makes two assumptions:
+//   - SnapshotSecret supplies exactly the variables that begin with SnapshotPrefix.
+//   - Any other source might supply any variable without that prefix.
 func MightHaveEnvVar(container corev1.Container, variable string) bool {
 	return slices.ContainsFunc(container.Env, func(e corev1.EnvVar) bool { return e.Name == variable }) ||
 		slices.ContainsFunc(container.EnvFrom, func(from corev1.EnvFromSource) bool {

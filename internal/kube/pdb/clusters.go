@@ -44,8 +44,9 @@ func (g Guard) visitAllClusters(visitBudget visitor) (all []*budgetState, errs [
 	visits.Wait()
 	for i, c := range g.Clusters {
 		for _, err := range failed[i] {
-			// Ignore all errors of a cluster without validators. In any other cluster, a missing budget is no error if
-			// the cluster has at least one of the other budgets.
+			// Two kinds of errors are ignored:
+			//   - any error in a cluster without validators
+			//   - a missing budget, if another of the budgets was found in the same cluster
 			if !c.HasNoValidators && (len(found[i]) == 0 || !errors.Is(err, errMissing)) {
 				errs = append(errs, fmt.Errorf("cluster %s: %w", c.Name, err))
 			}

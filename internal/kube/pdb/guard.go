@@ -52,8 +52,10 @@ func settingOf(object *policyv1.PodDisruptionBudget) setting {
 	return setting{object.Spec.MinAvailable, object.Spec.MaxUnavailable}
 }
 
-// closed returns the setting that allows no eviction. It uses the same field as s. If it used the other field, applying
-// the user's manifest to the closed budget would leave both fields set, which the API server rejects.
+// closed returns the setting that allows no eviction. It uses the same field as s.
+//
+// Suppose that the user's manifest sets minAvailable, and the guard closed the budget with maxUnavailable instead.
+// Applying the manifest again would leave both fields set, which the API server rejects.
 func (s setting) closed() setting {
 	if s.MinAvailable != nil {
 		return setting{MinAvailable: ptr.To(intstr.FromString("100%"))}
@@ -222,8 +224,8 @@ func readClosure(object *policyv1.PodDisruptionBudget) (*closure, error) {
 }
 
 // originalSetting returns the setting that the user has chosen for a budget. That is normally the setting in the
-// recorded closure. But if the budget no longer has the setting that closed it, the user has edited it since, and the
-// edited setting is returned.
+// recorded closure. But suppose that the guard has closed the budget with maxUnavailable: 0, and the budget now has
+// maxUnavailable: 2. Then the user has edited the closed budget, and the edited setting is returned.
 func originalSetting(object *policyv1.PodDisruptionBudget, recorded *closure) setting {
 	current := settingOf(object)
 	if recorded != nil && current.equals(recorded.closed()) {
@@ -275,8 +277,8 @@ func patchFor(object *policyv1.PodDisruptionBudget, before, after *closure) map[
 	return releaseOwnershipPatch(object)
 }
 
-// releaseOwnershipPatch returns a patch that removes Rollcall as a field manager of the setting. Otherwise a
-// server-side apply of another value would fail with a conflict.
+// releaseOwnershipPatch returns a patch that removes Rollcall as a field manager of the setting. While Rollcall owns
+// the field, a user's server-side apply of another value fails with a conflict.
 func releaseOwnershipPatch(object *policyv1.PodDisruptionBudget) map[string]map[string]any {
 	fields := object.ManagedFields
 	for _, name := range []string{"minAvailable", "maxUnavailable"} {

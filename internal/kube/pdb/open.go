@@ -28,10 +28,14 @@ const (
 // and returns a SafetyCheck for that state. Open returns the earliest closing time among the budgets that stay closed,
 // or zero if all are open. It also returns all errors joined.
 //
-// Two Rollcall processes might call Open concurrently, and no write is atomic across two budgets. So Open first claims
-// a closed budget by writing a random ID into it. It then closes all other budgets, which removes their claims. Finally
-// it opens the budget only if its own claim is still there. Of two concurrent calls, at least one therefore notices the
-// other. This needs no common API server, so it also works across clusters.
+// Two Rollcall processes might call Open concurrently, and no write is atomic across two budgets. Each call could open
+// a different budget, although the two budgets are unsafe together. So Open works in three steps:
+//   - It claims each closed budget that it wants to open, by writing a random ID into the budget.
+//   - It closes all other budgets, which also removes any claim on them.
+//   - It opens each claimed budget only if its own ID is still there.
+//
+// Of two concurrent calls, at least one therefore notices the other. This needs no common API server, so it also works
+// across clusters.
 func (g Guard) Open(ctx context.Context, observe func(context.Context) SafetyCheck) (earliestClosedAt time.Time, err error) {
 	all, errs := g.visitAllClusters(func(g Guard, name string) (*budgetState, error) { return g.read(ctx, name) })
 	results := writeResults{errs: errs}
@@ -77,9 +81,9 @@ func (o *writeResults) hasUnknownBudget() bool {
 // recheck is called after the other budgets were closed. It returns why the budgets in toOpen must stay closed after
 // all, or "" if they may open.
 //
-// It cannot miss an eviction that was granted earlier. That eviction is either still in its budget's
-// status.disruptedPods, or its pod is terminating: the disruption controller removes the entry only after it has seen
-// the deletion.
+// recheck cannot miss an eviction that the API server granted just before a budget was closed. The API server lists the
+// evicted pod in the budget's status.disruptedPods. The disruption controller removes that entry only after it has seen
+// the pod's deletion. So either recheck finds the entry, or observe finds the pod terminating or gone.
 func (o *writeResults) recheck(ctx context.Context, observe func(context.Context) SafetyCheck, toOpen []*budgetState) string {
 	switch {
 	case o.hasUnknownBudget():
@@ -147,7 +151,8 @@ func sortByPriority(all []*budgetState, now time.Time) []*budgetState {
 			open = append(open, b)
 		default:
 			waiting = append(waiting, b)
-			// A turn starts when the budgets of the previous turn are closed and queued, which is the latest QueuedAt.
+			// The current turn began when the budgets of the previous turn were closed and started to wait. That moment
+			// is the latest QueuedAt of all closed budgets.
 			if b.closure.QueuedAt.After(turnStartedAt) {
 				turnStartedAt = b.closure.QueuedAt
 			}

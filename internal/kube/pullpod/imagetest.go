@@ -38,8 +38,8 @@ func commandIsInImage(container corev1.Container) bool {
 	return !slices.ContainsFunc(container.VolumeMounts, mayProvideCommand) && (path.IsAbs(command) || inImagePath)
 }
 
-// ImageTestResult reports whether the pod of NewImageTest has shown that the image works. cause is empty unless there is
-// evidence against the image.
+// ImageTestResult reports whether the pod of NewImageTest has shown that the image works. If passed is false, cause
+// describes what is wrong with the image. An empty cause means that there is no result yet.
 func ImageTestResult(pod *corev1.Pod) (passed bool, cause string) {
 	pulled, problem := Progress(pod)
 	if !pulled {

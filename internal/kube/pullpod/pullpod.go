@@ -1,9 +1,9 @@
 // Package pullpod builds a pod that makes a validator's Kubernetes node pull images before the validator restarts, and
 // reads the result from that pod's status.
 //
-// The pod's command deliberately does not exist, so the pod needs no shell and runs nothing from the images. Only the
-// pod of NewImageTest can run a real command. The pod has no volume and no token, and meets the restricted Pod Security
-// Standard.
+// The pod's command deliberately does not exist, so the pod needs no shell and runs nothing from the images. The
+// exception is the pod of NewImageTest, which may run a real command. The pod has no volume and no token, and meets the
+// restricted Pod Security Standard.
 package pullpod
 
 import (

@@ -11,8 +11,8 @@ import (
 // deleted, so only the Job's count of failed pods shows that it existed. The Job's failure policy therefore must not
 // ignore evictions.
 //
-// Evicted pods thus count toward the Job's backoffLimit, so that limit (maxPods) is high. HasFailed applies the lower
-// limit maxCrashes, and counts only the pods that really crashed.
+// As a result, evicted pods count toward the Job's backoffLimit. That limit (maxPods) is high, so that a few evictions
+// do not fail the Job. Pods that really crashed have the lower limit maxCrashes, which HasFailed enforces.
 const (
 	maxPods    = 100
 	maxCrashes = 3

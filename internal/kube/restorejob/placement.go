@@ -16,8 +16,9 @@ import (
 // schedulingSpec returns a pod spec with only the scheduling constraints of a chain node's pod template. A nonempty host
 // restricts the spec to that Kubernetes node.
 //
-// Pod affinity and topology spread constraints are omitted, because they depend on the pod's labels. The Job must not
-// copy those labels, because a Service may select them.
+// Pod affinity and topology spread constraints are omitted, because they work only together with the labels of the
+// chain node's pod. The Job's pod must not have those labels, because a Service that selects them would send traffic to
+// the Job.
 func schedulingSpec(template corev1.PodSpec, host string) corev1.PodSpec {
 	spec := corev1.PodSpec{
 		NodeName: template.NodeName, NodeSelector: template.NodeSelector, Tolerations: template.Tolerations, SchedulerName: template.SchedulerName,
@@ -38,9 +39,11 @@ func schedulingSpec(template corev1.PodSpec, host string) corev1.PodSpec {
 	return spec
 }
 
-// pinToHost binds the Job to the Kubernetes node that has a pod's hostPath volume. It returns an error if the chain
-// node's pod could be scheduled elsewhere. There, the chain node would find other data and an older
-// priv_validator_state.json, and could double-sign.
+// pinToHost binds the Job to the Kubernetes node that has a pod's hostPath volume.
+//
+// It returns an error if the chain node's next pod could be scheduled on another Kubernetes node. The same hostPath
+// there is a different directory, with other data and possibly an older priv_validator_state.json. The validator would
+// not know which blocks it has signed, and could double-sign.
 func (p *Plan) pinToHost(ctx context.Context, clients *kube.Clients, set *appsv1.StatefulSet, pod *corev1.Pod) error {
 	template := set.Spec.Template.Spec
 	if selectsSingleHost(template) {

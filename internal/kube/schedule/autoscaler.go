@@ -11,9 +11,9 @@ import (
 const AutoscalerAnnotation = "rollcall.dev/node-autoscaler"
 
 // predictAutoscaledNode returns the Kubernetes node that an autoscaler would probably create for a pod. The result has
-// the labels of the pod's current Kubernetes node, such as its zone, and those of the pod's nodeSelector. It lacks the
-// labels whose value is the current Kubernetes node's name or hostname, so the node affinity of a local volume does not
-// match the result.
+// the labels of the pod's current Kubernetes node, such as its zone, and those of the pod's nodeSelector. Labels whose
+// value is the current Kubernetes node's name or hostname are left out. A local volume selects its Kubernetes node by
+// such a label, so the prediction correctly shows that a new node cannot mount the volume.
 func predictAutoscaledNode(pod *corev1.Pod, current *corev1.Node) *corev1.Node {
 	node := &corev1.Node{}
 	node.Name, node.Labels = current.Name+"-successor", map[string]string{}

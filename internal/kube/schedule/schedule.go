@@ -43,7 +43,9 @@ func WhyUnschedulable(
 	if err != nil {
 		return "", err
 	}
-	if next != nil { // the current tolerations are kept, because admission would add some of them to the replacement too
+	if next != nil {
+		// Admission has added some of the current pod's tolerations, and would add them to the replacement too. They are
+		// not in next, so keep the current tolerations.
 		pod.Spec.NodeSelector, pod.Spec.Affinity = next.NodeSelector, next.Affinity
 		pod.Spec.Tolerations = append(pod.Spec.Tolerations, next.Tolerations...)
 	}

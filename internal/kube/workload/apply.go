@@ -18,8 +18,10 @@ import (
 )
 
 // This file has the only code that writes a StatefulSet's pod template and update strategy. Rollcall keeps rollouts
-// paused, so a new template restarts no pod. A chain node gets the new template only when its pod is deleted and
-// recreated.
+// paused, so a new template restarts no pod. There are two ways to pause, which differ in what a deleted pod gets:
+//   - With a partition above all ordinals, the pod returns with the old revision, status.currentRevision.
+//   - With the strategy OnDelete, the pod returns with the latest template. If Rollcall keeps OnDelete until all pods
+//     have that template, the template is said to be pinned.
 
 // Update is a change of one StatefulSet or Deployment. Applying it restarts no pod.
 type Update struct {
@@ -58,76 +60,80 @@ const (
 )
 
 // Apply implements Workloads.
-func (w commonWorkloads) Apply(ctx context.Context, plans []Update, auth WriteAuth) (map[int]string, error) {
-	planByWorkload := map[roster.Workload]Update{}
-	for _, plan := range slices.Backward(plans) { // backward, so that the first update of a workload wins
-		if w.layout.HasPodTemplate(plan.Ordinal) {
-			planByWorkload[w.layout.Workload(plan.Ordinal)] = plan
+func (w commonWorkloads) Apply(ctx context.Context, updates []Update, auth WriteAuth) (map[int]string, error) {
+	updateByWorkload := map[roster.Workload]Update{}
+	for _, update := range slices.Backward(updates) { // backward, so that the first update of a workload wins
+		if w.layout.HasPodTemplate(update.Ordinal) {
+			updateByWorkload[w.layout.Workload(update.Ordinal)] = update
 		}
 	}
 	var mutex sync.Mutex
 	revisions := map[int]string{}
-	owners := slices.SortedFunc(maps.Keys(planByWorkload), roster.Workload.Compare)
+	owners := slices.SortedFunc(maps.Keys(updateByWorkload), roster.Workload.Compare)
 	errs := concurrent.Map(owners, maxConcurrentWorkloads, func(owner roster.Workload) error {
-		plan := planByWorkload[owner]
-		revision, err := w.applyTo(ctx, owner.Kind, plan, auth)
+		update := updateByWorkload[owner]
+		revision, err := w.applyTo(ctx, owner.Kind, update, auth)
 		if err == nil {
 			mutex.Lock()
 			defer mutex.Unlock()
-			revisions[plan.Ordinal] = revision
+			revisions[update.Ordinal] = revision
 		}
 		return err
 	})
 	return revisions, errors.Join(errs...)
 }
 
-func (w commonWorkloads) applyTo(ctx context.Context, kind roster.Kind, plan Update, auth WriteAuth) (revision string, _ error) {
+func (w commonWorkloads) applyTo(ctx context.Context, kind roster.Kind, update Update, auth WriteAuth) (revision string, _ error) {
 	if kind == roster.Deployment {
-		return w.deployment(plan.Ordinal).apply(ctx, plan, auth)
+		return w.deployment(update.Ordinal).apply(ctx, update, auth)
 	}
-	s, err := w.statefulSetFor(plan.Ordinal).apply(ctx, plan, auth)
+	s, err := w.statefulSetFor(update.Ordinal).apply(ctx, update, auth)
 	if err != nil {
 		return "", err
 	}
 	return s.Status.UpdateRevision, nil
 }
 
-func (w *statefulSet) apply(ctx context.Context, plan Update, auth WriteAuth) (*appsv1.StatefulSet, error) {
-	base, err := w.baseTemplate(ctx, plan)
-	if err == nil && plan.Strategy == PauseRollout { // a pin ends when all pods are updated, which only an up-to-date status shows
+func (w *statefulSet) apply(ctx context.Context, update Update, auth WriteAuth) (*appsv1.StatefulSet, error) {
+	base, err := w.baseTemplate(ctx, update)
+	// PauseRollout ends a pin only if all pods are updated. That is read from the status, so wait until the status is
+	// up to date.
+	if err == nil && update.Strategy == PauseRollout {
 		_, err = w.awaitObserved(ctx)
 	}
 	if err != nil {
 		return nil, err
 	}
-	onlyRestores := plan.BaseRevision != "" && plan.Image == "" && plan.HaltHeight == nil
+	onlyRestores := update.BaseRevision != "" && update.Image == "" && update.HaltHeight == nil
 	var expectedGeneration int64 // the StatefulSet's generation after this write
 	var endsPin bool
 	set, err := w.write(ctx, auth, func(set *appsv1.StatefulSet) (edit statefulSetWrite) {
 		edit.template = base
 		// The whole template need not be replaced if there is no base revision, or if the StatefulSet already has it.
-		if base == nil || isStatusCurrent(set) && set.Status.UpdateRevision == plan.BaseRevision {
-			edit.template = templatePatch(set, plan)
+		if base == nil || isStatusCurrent(set) && set.Status.UpdateRevision == update.BaseRevision {
+			edit.template = templatePatch(set, update)
 		}
 		expectedGeneration = set.Generation
 		if edit.template != nil {
 			expectedGeneration++
 		}
-		edit.strategy, endsPin = strategyToWrite(set, plan.Strategy)
+		edit.strategy, endsPin = strategyToWrite(set, update.Strategy)
 		edit.restoresRevision = onlyRestores
 		return edit
 	})
 	switch {
 	case err != nil:
 		return nil, err
-	// A restored template may get a new revision name, so a different name alone is no error. A generation above that
-	// of this write shows that another writer has edited the StatefulSet since.
-	case onlyRestores && set.Status.UpdateRevision != plan.BaseRevision && set.Generation > expectedGeneration:
+	// The write has restored BaseRevision, but the StatefulSet now reports another revision. That alone is no error,
+	// because Kubernetes may give a restored template a new revision name. It is an error if the generation is also
+	// higher than this write made it, because another writer has then edited the StatefulSet.
+	case onlyRestores && set.Status.UpdateRevision != update.BaseRevision && set.Generation > expectedGeneration:
 		return nil, fault.New(fault.Transient, "another writer has replaced the restored pod template of StatefulSet %s", w.name).
 			WithAdvice("suspend the tool that manages that StatefulSet, or %s in its manifest; then %s",
 				remedy.FixTemplate.WithText("revert the template"), remedy.RunCommandAgain)
-	// If the current revision is still the old one after the pin was removed, a pod has stopped meanwhile. That pod
-	// would be recreated with the old revision, so pin again.
+	// The write has replaced the pin with a partition, because all pods were updated and ready. The controller should
+	// now have advanced status.currentRevision to the new revision. It has not done so if a pod stopped in the
+	// meantime. Under the partition, that pod would be recreated with the old revision, so pin again.
 	case endsPin && set.Status.CurrentRevision != set.Status.UpdateRevision:
 		return w.apply(ctx, Update{Strategy: PinTemplate}, auth)
 	}
@@ -137,8 +143,9 @@ func (w *statefulSet) apply(ctx context.Context, plan Update, auth WriteAuth) (*
 // strategyToWrite converts a Strategy to the value of statefulSetWrite.strategy. unpins is true if that value ends a
 // pin.
 func strategyToWrite(set *appsv1.StatefulSet, strategy Strategy) (_ *OnDeleteReason, unpins bool) {
-	// A pin stays until all pods are updated. Without it, a lost pod would return with the previous revision, whose
-	// binary might not work on the node's data any more.
+	// A pin stays until all pods are updated. Suppose that an upgraded node has migrated its data, and its pod is then
+	// evicted. Without the pin, the pod would return with the previous binary, which might not work on the migrated
+	// data.
 	switch pinned := onDeleteReasonOf(set) == OnDeleteForPin && !rolledOutSincePin(set); {
 	case strategy == PinTemplate && !guardswitch.DisabledByTest("pin-revision"):
 		return new(OnDeleteForPin), false

@@ -53,8 +53,8 @@ func (w commonWorkloads) addFromClusters(ctx context.Context, states *NodeStates
 	clusters := slices.Sorted(maps.Keys(nodesByCluster))
 	perCluster, errs := inEachCluster(clusters, func(cluster string) (*NodeStates, error) {
 		clusterStates := &NodeStates{Layout: states.Layout, ByOrdinal: map[int]NodeState{}}
-		// Include the nodes that are already known, so that another node's selector that matches their pods is
-		// detected.
+		// Start with the nodes of this cluster that are already known. listInCluster can then report an error if a
+		// further node's label selector matches one of their pods.
 		for ordinal, state := range states.ByOrdinal {
 			if state.Cluster == cluster {
 				clusterStates.ByOrdinal[ordinal] = state
@@ -92,7 +92,7 @@ func (w commonWorkloads) listInCluster(ctx context.Context, cluster string, stat
 	clients := w.client.ForCluster(cluster)
 	// List all pods, because the pods of separate Helm releases have no label in common.
 	pods := podList(func(visit func(*corev1.Pod)) error { return eachPod(ctx, clients, "", visit) })
-	// For a remote cluster, list the pods concurrently with the workloads.
+	// Requests to a remote cluster are slow, so list its pods and its workloads concurrently.
 	if clients != w.client {
 		pods = pods.prefetch()
 	}
@@ -136,8 +136,10 @@ func (u *NodeStates) setCluster(cluster string) {
 }
 
 // addUnreadableNodes records that the given nodes are unknown, because reading their cluster failed with cause. It
-// returns an error instead if the caller of List needs the state of one of those nodes, or if cause is not a failed API
-// request.
+// returns an error instead in these cases:
+//   - The caller of List needs the state of one of those nodes.
+//   - cause is not a failed API request, or ctx is done.
+//   - The network runs in a single cluster.
 func (w commonWorkloads) addUnreadableNodes(ctx context.Context, states *NodeStates, cluster string, nodes roster.Ordinals, cause error) error {
 	if !errors.As(cause, &unreadableError{}) || cluster == "" || ctx.Err() != nil {
 		return cause

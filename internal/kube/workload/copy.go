@@ -63,8 +63,10 @@ func requireDistinctKeys(layout roster.Layout, source *appsv1.StatefulSet, name,
 	}
 	podJSON := string(encoded)
 	readsOwnName := strings.Contains(podJSON, `"metadata.labels['`+ValidatorLabel+`']"`) || strings.Contains(podJSON, `"metadata.name"`)
-	// The copies get distinct keys if the entry's name depends on the validator, the pod reads its own name or label,
-	// and the pod does not hard-code the entry of the source's validator.
+	// The copies get distinct keys if all of the following are true:
+	//   - The name of the Secret's entry depends on the validator, as in {name}.json.
+	//   - The pod reads its own name or label.
+	//   - The pod does not hard-code the entry of the source's validator.
 	if entry != layout.ConsensusEntryPattern() && readsOwnName && !strings.Contains(podJSON, entry) {
 		return nil
 	}
@@ -75,8 +77,8 @@ func requireDistinctKeys(layout roster.Layout, source *appsv1.StatefulSet, name,
 }
 
 // copyStatefulSet returns a validator's StatefulSet with the spec of source, but with secret in place of sourceSecret.
-// It does not copy the labels and annotations of source, because Helm or a GitOps tool would prune an object that has
-// the tool's labels but is missing from the manifests.
+// It does not copy the labels and annotations of source. Helm or a GitOps tool would recognize its own labels on the
+// copy, find no manifest for the copy, and delete it.
 func copyStatefulSet(source *appsv1.StatefulSet, name, validator, sourceSecret, secret string) (*appsv1.StatefulSet, error) {
 	if len(name) > maxStatefulSetNameLength {
 		return nil, fault.New(fault.Config, "StatefulSet %s could not create pods: its name is longer than %d characters", name, maxStatefulSetNameLength)

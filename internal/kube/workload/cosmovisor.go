@@ -34,8 +34,8 @@ func runsCosmovisor(layout roster.Layout, container corev1.Container) bool {
 	return showsCosmovisor(container)
 }
 
-// cosmovisorEvidence returns the variable that preserves the evidence of Cosmovisor in a listed pod, whose arguments are
-// dropped to save memory.
+// cosmovisorEvidence returns the environment variable to keep when this package trims a listed pod to save memory. The
+// trimmed pod loses its arguments and most variables, and must still show whether it runs, or might run, Cosmovisor.
 func cosmovisorEvidence(container corev1.Container) []corev1.EnvVar {
 	switch {
 	case showsCosmovisor(container):
@@ -69,9 +69,10 @@ func suggestsCosmovisor(layout roster.Layout, container corev1.Container) bool {
 	return layout.Cosmovisor() == nil && setsVariable(container, daemonVariable) && !showsCosmovisor(container)
 }
 
-// MightRunCosmovisor reports whether the node certainly runs Cosmovisor, or only sets DAEMON_NAME. A script can hide
-// Cosmovisor, so this weak evidence is enough to permit an upgrade without a new image. It is not enough to suppress an
-// alert; use RunsCosmovisor for that.
+// MightRunCosmovisor reports whether the node certainly runs Cosmovisor, or only sets DAEMON_NAME. DAEMON_NAME is weak
+// evidence, but a script may start Cosmovisor without any other sign. Callers accept this evidence to permit an upgrade
+// without a new image, in which Cosmovisor switches the binary. To suppress an alert, they need certainty, and must use
+// RunsCosmovisor.
 func (u NodeState) MightRunCosmovisor() bool { return u.RunsCosmovisor || u.SuggestsCosmovisor }
 
 // AllRunCosmovisor reports whether Cosmovisor runs in the pods of all these validators, and in the pods

@@ -22,8 +22,9 @@ type declaredImages struct {
 	byRevision map[string]string // a cache; the image of a revision never changes
 }
 
-// restore sets the image of each pod's chain node container to the image in the pod's revision. It sends no request
-// unless a pod differs from its template in both revision and image.
+// restore sets the image of each pod's chain node container to the image that the pod's revision declares. That is
+// usually the image of the current pod template. restore reads a revision from the API server only if the pod has
+// another image, and may also have another revision.
 func (d *declaredImages) restore(ctx context.Context, clients *kube.Clients, states *NodeStates) (err error) {
 	for _, ordinal := range slices.Sorted(maps.Keys(states.ByOrdinal)) {
 		state := states.ByOrdinal[ordinal]

@@ -118,6 +118,10 @@ func (w deployment) readNodeState(ctx context.Context, object *appsv1.Deployment
 }
 
 // nodeState returns the state of a Deployment's chain node. pods are the Deployment's pods that have not finished.
+//
+// It compares three revisions. PodRevision is what the pod runs. CurrentRevision is the pod template in the
+// Deployment's spec. TemplateRevision is that template with the change that waits in StagedAnnotation, if there is such
+// a change.
 func (w deployment) nodeState(ctx context.Context, layout roster.Layout, object *appsv1.Deployment, pods []*corev1.Pod) (NodeState, error) {
 	state := nodeStateOf(layout, deploymentAsStatefulSet(object), 0)
 	state.Pod, state.RestartBlocker = currentPod(pods), restartBlockerOf(object)
@@ -171,7 +175,9 @@ func (w deployment) templateOf(ctx context.Context, pod *corev1.Pod) (corev1.Pod
 // an edit of the template stops the only pod, and starts its replacement only afterwards.
 func restartBlockerOf(object *appsv1.Deployment) *fault.Error {
 	switch owner := controllerOf(object); {
-	case owner != "": // if that controller restored the old template, a second pod would start beside the terminating pod
+	// Suppose that Rollcall edits the template, and the Deployment's owner reverts the edit while the old pod is
+	// terminating. The old ReplicaSet is then current again, and starts a second pod without waiting for the first.
+	case owner != "":
 		return fault.New(fault.Refused, "%s controls Deployment %s, and could revert its restart", owner, object.Name).
 			WithAdvice("restart the node through %s, and then run: %s", owner, remedy.Verify())
 	case object.DeletionTimestamp != nil:

@@ -40,17 +40,19 @@ func hasLastingPod(state NodeState) bool {
 	return state.Pod != nil && state.Pod.DeletionTimestamp == nil && !state.HasUnobservedChange
 }
 
-// apply stores an update in StagedAnnotation, and returns the resulting revision. If an edit of the pod template would
-// restart no pod, apply edits the template instead. That is the case if the Deployment is scaled to zero, or if the
-// strategy is PinTemplate and the pod is already gone or being replaced.
-func (w deployment) apply(ctx context.Context, plan Update, auth WriteAuth) (revision string, err error) {
+// apply records an update without restarting a pod, and returns the resulting revision. Editing a Deployment's pod
+// template normally restarts its pod, so apply stages the update: it stores it in StagedAnnotation until the next
+// restart. It edits the template directly only if there is no pod to restart:
+//   - The Deployment is scaled to zero.
+//   - The strategy is PinTemplate, and the pod is already gone or being replaced.
+func (w deployment) apply(ctx context.Context, update Update, auth WriteAuth) (revision string, err error) {
 	err = w.write(ctx, "update", auth, time.Time{}, func(object *appsv1.Deployment, state NodeState) (deploymentWrite, error) {
-		template, err := w.updatedTemplate(ctx, object, plan)
+		template, err := w.updatedTemplate(ctx, object, update)
 		if err != nil {
 			return deploymentWrite{}, err
 		}
 		revision = revisionOf(object.Name, template)
-		restartsNothing := !state.ExpectsPod || (plan.Strategy == PinTemplate && !hasLastingPod(state))
+		restartsNothing := !state.ExpectsPod || (update.Strategy == PinTemplate && !hasLastingPod(state))
 		writeTemplate := revision != state.CurrentRevision && restartsNothing && restartBlockerOf(object) == nil
 		if revision == state.TemplateRevision && !writeTemplate {
 			return deploymentWrite{}, nil
@@ -62,40 +64,43 @@ func (w deployment) apply(ctx context.Context, plan Update, auth WriteAuth) (rev
 }
 
 // updatedTemplate returns the Deployment's pod template with an update applied.
-func (w deployment) updatedTemplate(ctx context.Context, object *appsv1.Deployment, plan Update) (_ corev1.PodTemplateSpec, err error) {
+func (w deployment) updatedTemplate(ctx context.Context, object *appsv1.Deployment, update Update) (_ corev1.PodTemplateSpec, err error) {
 	view := deploymentAsStatefulSet(object)
-	if plan.BaseRevision != "" {
-		if view.Spec.Template, err = RevisionTemplate(ctx, w.clients, plan.BaseRevision); err != nil {
+	if update.BaseRevision != "" {
+		if view.Spec.Template, err = RevisionTemplate(ctx, w.clients, update.BaseRevision); err != nil {
 			return view.Spec.Template, err
 		}
 	}
-	if patch := templatePatch(view, plan); patch != nil {
+	if patch := templatePatch(view, update); patch != nil {
 		return patched(view.Spec.Template, patch)
 	}
 	return view.Spec.Template, nil
 }
 
-// recreate replaces a pod, and returns once that pod is terminating. If Kubernetes has already replaced the pod, the
-// new pod is restarted only if it lacks the requested revision. That can happen if the change is still in
-// StagedAnnotation, which Kubernetes ignores.
+// recreate replaces a pod, and returns once that pod is terminating.
+//
+// Kubernetes may have replaced the pod already, for example after an eviction. If the new pod has the requested
+// revision, nothing is left to do. But if the requested change is still in StagedAnnotation, Kubernetes has created the
+// new pod without it, so recreate restarts the new pod.
 func (w deployment) recreate(ctx context.Context, replacement Replacement, auth WriteAuth) error {
 	if err := replacement.recheck(ctx); err != nil {
 		return err
 	}
-	err := w.write(ctx, "restart", auth, replacement.Deadline, func(d *appsv1.Deployment, u NodeState) (deploymentWrite, error) {
+	err := w.write(ctx, "restart", auth, replacement.Deadline, func(d *appsv1.Deployment, state NodeState) (deploymentWrite, error) {
+		oldPodIsReplaced := !hasLastingPod(state) || state.Pod.UID != replacement.Pod.UID
 		switch change, _ := stagedChangeOf(d); {
 		// CurrentRevision is the Deployment's actual template, and TemplateRevision includes the staged change.
-		case replacement.Revision == u.CurrentRevision && (!hasLastingPod(u) || u.Pod.UID != replacement.Pod.UID):
+		case replacement.Revision == state.CurrentRevision && oldPodIsReplaced:
 			return deploymentWrite{}, nil
-		case replacement.Revision == u.CurrentRevision:
+		case replacement.Revision == state.CurrentRevision:
 			return deploymentWrite{restart: true}, nil
-		case replacement.Revision == u.TemplateRevision:
+		case replacement.Revision == state.TemplateRevision:
 			return deploymentWrite{stagedChange: &change, restart: true}, nil
-		case !hasLastingPod(u) || u.Pod.UID != replacement.Pod.UID: // another writer's template has replaced the pod
+		case oldPodIsReplaced: // another writer's template has replaced the pod
 			return deploymentWrite{}, nil
 		}
 		return deploymentWrite{}, fault.New(fault.Refused,
-			"Deployment %s cannot create a pod with revision %s: its pod template has revision %s", w.name, replacement.Revision, u.TemplateRevision).
+			"Deployment %s cannot create a pod with revision %s: its pod template has revision %s", w.name, replacement.Revision, state.TemplateRevision).
 			WithAdvice("%s", remedy.RunCommandAgain)
 	})
 	if err != nil {
@@ -106,7 +111,7 @@ func (w deployment) recreate(ctx context.Context, replacement Replacement, auth 
 		if err != nil {
 			return err
 		}
-		if u, err := w.readNodeState(ctx, d); err != nil || !u.HasUnobservedChange {
+		if state, err := w.readNodeState(ctx, d); err != nil || !state.HasUnobservedChange {
 			return err
 		}
 		return retry.RetryableError(fault.New(fault.TimedOut, "the controller of Deployment %s has not stopped pod %s", w.name, replacement.Pod.Name).

@@ -67,8 +67,9 @@ func failedCreateMessage(ctx context.Context, c *kube.Clients, layout roster.Lay
 	if i := slices.IndexFunc(events.Items, func(e eventsv1.Event) bool { return strings.Contains(e.Note, " "+layout.PodName(node)+" ") }); i >= 0 {
 		return events.Items[i].Note
 	}
-	// The controller stops at the first pod that fails, so it may not have tried to create this pod. This pod's event
-	// may also have been dropped. So use a recent event about another pod.
+	// No event names this pod, which has two possible reasons. The controller stops at the first pod that fails, so it
+	// may not have tried this pod. Or the rate limit has dropped this pod's event. Either way, a recent event about
+	// another pod of the StatefulSet probably shows the same cause.
 	if len(events.Items) > 0 && time.Since(lastObserved(events.Items[0])) < eventSuppression {
 		return events.Items[0].Note
 	}
@@ -98,8 +99,8 @@ func CreateFailureAdvice(refusal string) remedy.Advice {
 }
 
 // DryRunReplacementPod checks by a dry run that the API server would admit the replacement of a chain node's pod. The
-// replacement is built from the pod template that is passed as template, with the name and the owner of the current
-// pod. A nonempty image replaces the chain node's image. It returns the API server's error unchanged.
+// replacement gets the labels, annotations and spec of template, and the name and the owner of the current pod. A
+// nonempty image replaces the chain node's image. It returns the API server's error unchanged.
 func DryRunReplacementPod(ctx context.Context, clients *kube.Clients, states *NodeStates, node int, template *corev1.Pod, image string) error {
 	state, pod := states.ByOrdinal[node], WithImage(template, image)
 	if w := states.Layout.Workload(node); w.Kind == roster.StatefulSet {

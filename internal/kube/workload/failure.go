@@ -108,6 +108,7 @@ func ExitFailure(ctx context.Context, clients *kube.Clients, pod *corev1.Pod) Fa
 	switch line, path := nodelog.FindFullDiskError(output); {
 	// A full disk also makes probes fail, so it takes precedence over a failed probe. It does not take precedence over
 	// a more specific cause in the log, such as a missing upgrade.
+	// The kinds of package nodelog are ordered, and those above StateSyncFailure count as more specific.
 	case line != "" && nodelog.Parse(cause).Kind <= nodelog.StateSyncFailure:
 		failure.Kind, failure.Text = FailureDisk, exitText+" with a full disk"+describeVolumeAt(ctx, clients, pod, lastExit.container, path)+": "+line
 	case probeText != "":

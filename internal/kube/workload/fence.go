@@ -21,9 +21,11 @@ import (
 // KeyMovedGate is the scheduling gate that keeps a StatefulSet's pod from starting after its consensus key has moved.
 //
 // Scaling to zero is not enough, because Helm or a GitOps tool may restore the replicas and the Secret. Such a tool
-// keeps the gate, because client-side and server-side apply both merge the list of gates by name. A pod below the
-// partition, which is created from status.currentRevision, gets the gate too: at zero replicas, the controller makes
-// the gated template the current revision.
+// keeps the gate, because client-side and server-side apply both merge the list of gates by name.
+//
+// A rollout partition does not bypass the gate. A pod below the partition is created from status.currentRevision, which
+// is normally an older template. But the gate is added at zero replicas, where the controller immediately makes the new
+// template the current revision.
 const KeyMovedGate = "rollcall.dev/key-moved"
 
 // HasKeyMovedGate reports whether a StatefulSet's pod template has KeyMovedGate.

@@ -42,7 +42,7 @@ type GitOpsAnnotations struct {
 	// the pod template.
 	OutdatedImages string
 	// ReportedRevision is the revision of a pod template that Rollcall has seen, but will not deploy automatically. The
-	// network's conditions report the reason.
+	// ValidatorNetwork's conditions report why not.
 	ReportedRevision string
 }
 
@@ -74,9 +74,9 @@ func (g GitOpsState) HasAnnotations(m GitOpsAnnotations) bool {
 
 func gitOpsOf(set *appsv1.StatefulSet) GitOpsState {
 	tool, annotations := fieldmanager.GitOpsTool(set), set.Annotations
-	// A managedFields entry remains after a tool has stopped managing an object, so an object counts as applied by Flux
-	// only if it also has Flux's tracking label. No such label can be required for Argo CD, which can be configured to
-	// track objects by any label.
+	// GitOpsTool also trusts managedFields, but an entry there remains after a tool has stopped managing an object. So
+	// for Flux, additionally require the label with which Flux marks its objects. For Argo CD, there is no such check,
+	// because its tracking label is configurable.
 	tracked := tool == "Argo CD" || fieldmanager.GitOpsTool(&metav1.ObjectMeta{Labels: set.Labels}) != ""
 	if !tracked || controllerOf(set) != "" || SourceWorkload(set).Kind != roster.StatefulSet {
 		return GitOpsState{}

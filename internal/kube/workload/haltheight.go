@@ -72,10 +72,10 @@ func (p Update) changesHaltHeight(node corev1.Container) bool {
 }
 
 // haltPatch returns the strategic merge patch of a container's environment for an update's halt height.
-func haltPatch(node corev1.Container, plan Update) []any {
-	env := withHaltHeight(nil, node, plan)
+func haltPatch(node corev1.Container, update Update) []any {
+	env := withHaltHeight(nil, node, update)
 	for _, old := range haltVariables(node) {
-		if !slices.ContainsFunc(plan.haltVariables(), func(e corev1.EnvVar) bool { return e.Name == old.Name }) {
+		if !slices.ContainsFunc(update.haltVariables(), func(e corev1.EnvVar) bool { return e.Name == old.Name }) {
 			env = append(env, map[string]any{"name": old.Name, "$patch": "delete"})
 		}
 	}
@@ -84,13 +84,13 @@ func haltPatch(node corev1.Container, plan Update) []any {
 
 // withHaltHeight replaces the halt height variables in env, a container's environment as decoded JSON, with those of
 // the update.
-func withHaltHeight(env []any, node corev1.Container, plan Update) []any {
+func withHaltHeight(env []any, node corev1.Container, update Update) []any {
 	env = slices.DeleteFunc(env, func(item any) bool {
 		variable, _ := item.(map[string]any)
 		name, _ := variable["name"].(string)
 		return isHaltVariable(node, name)
 	})
-	for _, e := range plan.haltVariables() {
+	for _, e := range update.haltVariables() {
 		env = append(env, map[string]any{"name": e.Name, "value": e.Value})
 	}
 	return env

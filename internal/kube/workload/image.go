@@ -21,7 +21,8 @@ const (
 
 // nodeContainer returns the container that runs the chain node. That is kubectl's default container if
 // defaultContainerAnnotation names one, or else a container with a CometBFT port, or else the first container. The
-// position is the last resort, because a strategic merge patch puts a new sidecar first.
+// first container is only the last resort, because a sidecar that is added by a strategic merge patch ends up first in
+// the list.
 func nodeContainer(annotations map[string]string, all []corev1.Container) corev1.Container {
 	if len(all) == 0 {
 		return corev1.Container{}

@@ -43,9 +43,10 @@ func eachPod(ctx context.Context, clients *kube.Clients, selector string, visit 
 			if defaultContainer := p.Annotations[defaultContainerAnnotation]; defaultContainer != "" &&
 				defaultContainer != p.Spec.Containers[0].Name {
 				p.Annotations = maps.Clone(p.Annotations)
-				// trimPodSpec has put the chain node's container first, so this annotation names another container: a
-				// webhook has injected it. Remove it. The managed fields that showed the injection were dropped above,
-				// so NodeContainer would otherwise trust the annotation.
+				// The annotation names another container than the chain node's, which trimPodSpec has put first. That
+				// happens if a webhook has injected the annotation. NodeContainer recognizes an injection from
+				// managedFields, but most of those were dropped above. A later call would thus trust the annotation and
+				// return the wrong container, so remove the annotation.
 				delete(p.Annotations, defaultContainerAnnotation)
 			}
 			if reflect.DeepEqual(p.Spec.Containers, previous) {

@@ -17,8 +17,10 @@ import (
 // tool can still change the same fields.
 
 // releaseOwnership removes Rollcall as a field manager of the update strategy and the pod template. A server-side apply
-// that changes them, such as Helm 4's, would otherwise fail with a conflict. If rolledBack is true, Rollcall has
-// restored an earlier template, and the GitOps tool becomes the manager of that template.
+// that changes them, such as Helm 4's, would otherwise fail with a conflict.
+//
+// rolledBack is true if Rollcall has restored an earlier template. If a GitOps tool applies the StatefulSet, Rollcall
+// then hands its template fields over to that tool, so that a later commit can remove them.
 func (w *statefulSet) releaseOwnership(ctx context.Context, set *appsv1.StatefulSet, rolledBack bool, auth WriteAuth) error {
 	return w.object().setManagers(ctx, set, auth, func(set *appsv1.StatefulSet) ([]metav1.ManagedFieldsEntry, bool) {
 		if usesOnDelete(set) && set.Annotations[OnDeleteAnnotation] == "" && onDeleteReasonOf(set) != "" {

@@ -45,9 +45,10 @@ func (w *namedWorkloads) List(ctx context.Context) (*NodeStates, error) {
 	if err := w.images.restore(ctx, w.clients, u); err != nil {
 		return nil, err
 	}
-	// If the network spans several clusters and none of its workloads exists in the cluster of this process, they
-	// probably run in another cluster. Reporting them as absent would corrupt the network's status, which all clusters
-	// share.
+	// Suppose that the ValidatorNetwork has spec.clusters, but does not assign its validators to clusters. Then only
+	// the cluster of this process was searched. If validators have joined the chain, and yet no workload was found,
+	// they probably run in another cluster. Reporting them as absent would corrupt the network's status, which all
+	// clusters share. So return an error.
 	exists := func(ordinal int) bool {
 		return u.ByOrdinal[ordinal].Pod != nil || len(u.ByOrdinal[ordinal].TemplateImages) > 0
 	}

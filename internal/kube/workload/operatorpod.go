@@ -29,9 +29,10 @@ func IsImmutableRevision(revision string) bool {
 // operatorPodState returns the state of a node that runs in an operator's pod. pod is nil while the pod does not exist.
 func operatorPodState(layout roster.Layout, ordinal int, pod *corev1.Pod) NodeState {
 	name := layout.PodName(ordinal)
-	// Rollcall cannot see whether the operator will recreate a missing pod. It assumes so for non-validator nodes, and
-	// for the validators that status.members lists as part of the network. While that list is empty, it assumes so for
-	// all nodes.
+	// Rollcall cannot see whether the operator will recreate a missing pod. It expects a pod in these cases:
+	//   - The node is not a validator.
+	//   - status.members, the list of the network's validators, includes the node's validator.
+	//   - status.members is still empty.
 	expected := roster.IsFollower(ordinal) || !layout.HasMembers() || layout.Members().Has(layout.ValidatorOf(ordinal))
 	if pod == nil && !expected {
 		return NodeState{NoPodReason: "pod " + name + " does not exist"}

@@ -19,8 +19,9 @@ import (
 )
 
 // Under podManagementPolicy OrderedReady, the StatefulSet controller creates a pod only when all pods with lower
-// ordinals are ready. That can block a halted chain, where a pod may become ready only once the other pods run. The
-// pods also start one after another, so their startup times add up.
+// ordinals are ready. That can deadlock a halted chain. Suppose that validator-0 becomes ready only when it sees new
+// blocks. There are no blocks until validator-1 runs too, but the controller does not create validator-1 until
+// validator-0 is ready. The pods also start one after another, so their startup times add up.
 //
 // The policy is immutable, so Rollcall creates the blocked pods itself. The controller adopts any pod with the right
 // name and owner, and the API server keeps the name unique.
@@ -61,7 +62,8 @@ func (u *NodeStates) IsScaleDownBlocked(ordinal int) bool {
 // CreateBlockedPods creates the pods of NodeStates.BlockedByOrderedReady, with the revisions that the controller would
 // use.
 func CreateBlockedPods(ctx context.Context, clients *kube.Clients, states *NodeStates, auth WriteAuth) error {
-	// A node outside the validators' shared StatefulSet may be in another StatefulSet that has several replicas.
+	// First handle the nodes that are not in the validators' shared StatefulSet. Several of them, such as sentries, may
+	// share another StatefulSet, whose pods can be blocked in the same way.
 	for _, ordinal := range states.Layout.NamedNodes() {
 		if state := states.ByOrdinal[ordinal]; state.ExpectsPod && state.Pod == nil && states.SharesStatefulSet(ordinal) {
 			if err := (&statefulSet{clients.ForCluster(state.Cluster), states.Layout.StatefulSetName(ordinal)}).createBlockedPods(ctx, auth); err != nil {
@@ -117,8 +119,8 @@ func createPod(ctx context.Context, clients *kube.Clients, set *appsv1.StatefulS
 		FieldManager: fieldmanager.RollcallName, DryRun: dryRun,
 	})
 	switch {
-	// In a dry run, an exceeded quota is no error: the quota counts the new pod in addition to the pod that it would
-	// replace.
+	// In a dry run, an exceeded quota is no error. The old pod still exists during the dry run, so the quota counts
+	// both pods. The real pod is created only after the old pod is gone.
 	case apierrors.IsAlreadyExists(err),
 		dryRun != nil && apierrors.IsForbidden(err) && strings.Contains(err.Error(), "exceeded quota"):
 		return nil

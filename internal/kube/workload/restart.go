@@ -24,7 +24,11 @@ import (
 )
 
 // This file restarts chain nodes by deleting their pods. For a StatefulSet, it first sets the update strategy under
-// which the controller recreates the pod with the requested revision, and restores the strategy afterwards.
+// which the controller recreates the pod with the requested revision, and restores the strategy afterwards:
+//   - Under a partition above all ordinals, the new pod gets the old revision, status.currentRevision.
+//   - Under OnDelete, the new pod gets the latest pod template, status.updateRevision.
+//
+// A pin is an OnDelete that Rollcall leaves in place after the restart, until all pods have the latest template.
 
 // Replacement is a pod to delete, and the revision that the recreated pod (its successor) must have.
 type Replacement struct {
@@ -143,9 +147,11 @@ func (w *statefulSet) recreateByRevision(ctx context.Context, replacements []Rep
 // restoreStrategyTimeout bounds the restoration of the update strategy after the run was interrupted.
 const restoreStrategyTimeout = 10 * time.Second
 
-// recreate deletes pods under the update strategy that gives their successors the revision. It waits until the
-// successors exist if the strategy must change afterwards. strategyChangesNext is true if the caller is going to change
-// the strategy for another group of pods.
+// recreate deletes pods under the update strategy that gives their successors the revision.
+//
+// The controller picks the revision only when it creates a successor, so the strategy must not change before then. If a
+// change of the strategy follows, recreate therefore waits until the successors exist. strategyChangesNext is true if
+// the caller is going to make such a change, for another group of pods.
 func (w *statefulSet) recreate(ctx context.Context, pods []Replacement, revision string, strategyChangesNext bool, auth WriteAuth) (err error) {
 	set, err := w.awaitObserved(ctx)
 	if err != nil {
@@ -156,13 +162,14 @@ func (w *statefulSet) recreate(ctx context.Context, pods []Replacement, revision
 	}
 	// duringRestart and afterRestart each select a strategy: OnDelete with that reason, or the partition if they are empty.
 	var duringRestart OnDeleteReason
+	userChoseOnDelete := usesOnDelete(set) && onDeleteReasonOf(set) == ""
 	switch {
 	case isRolloutPaused(set) && revision == nextRevision(set, 0): // the present strategy already gives this revision
 		return w.deletePods(ctx, pods, strategyChangesNext || onDeleteReasonOf(set) == OnDeleteForRestart, auth)
-	case revision == set.Status.CurrentRevision &&
-		(!usesOnDelete(set) || onDeleteReasonOf(set) != ""): // the partition gives this revision, so duringRestart stays empty
+	case revision == set.Status.CurrentRevision && !userChoseOnDelete: // the partition gives this revision, so duringRestart stays empty
 	case revision == set.Status.UpdateRevision && pods[0].KeepPinned && !guardswitch.DisabledByTest("pin-revision"):
-		// The pin keeps a pod that is lost later from returning to the previous revision.
+		// Keep OnDelete after the restart. Under the partition, a pod that is evicted later would return with the
+		// previous revision.
 		duringRestart = OnDeleteForPin
 	case revision == set.Status.UpdateRevision:
 		duringRestart = OnDeleteForRestart
@@ -201,9 +208,12 @@ func (w *statefulSet) restoreStrategy(ctx context.Context, reason OnDeleteReason
 	})
 }
 
-// setStrategyUnlessEdited sets the update strategy, unless that strategy is OnDelete and the pod template was edited
-// since the caller read it. checked is the StatefulSet as the caller read it. Under OnDelete, every recreated pod would
-// get the edited template, which Rollcall has not validated.
+// setStrategyUnlessEdited sets the update strategy: OnDelete with the given reason, or the partition if reason is
+// empty. checked is the StatefulSet as the caller read it.
+//
+// Suppose that a user has edited the pod template since that read. Under OnDelete, every recreated pod would get the
+// edited template, which Rollcall has not validated. So if the template differs from checked, this function refuses to
+// set OnDelete, and returns an error.
 func (w *statefulSet) setStrategyUnlessEdited(ctx context.Context, checked *appsv1.StatefulSet, reason OnDeleteReason, auth WriteAuth) error {
 	wasEdited := func(current *appsv1.StatefulSet) bool {
 		return reason != "" && !apiequality.Semantic.DeepEqual(current.Spec.Template, checked.Spec.Template) &&

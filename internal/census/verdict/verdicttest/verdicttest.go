@@ -34,7 +34,7 @@ const (
 	Displaced  Role = "displaced"   // staked, but outside the active set
 	Unstaked   Role = "unstaked"    // has no stake
 	Retired    Role = "retired"     // tombstoned, and removed on purpose
-	HandedOver Role = "handed over" // its key has moved to another network
+	HandedOver Role = "handed over" // its key has moved to another ValidatorNetwork on the same chain
 )
 
 var stakingStatusByRole = map[Role]chain.Status{
@@ -81,6 +81,7 @@ func RandomScenario(seed uint64) Scenario {
 			signing++
 		}
 	}
+	// A chain halts unless more than two thirds of its voting power signs. All validators have the same power.
 	scenario.Halted = scenario.Halted || signing <= 2*stopped
 	return scenario
 }
@@ -164,8 +165,9 @@ func (s Scenario) Commits(lastBlockTime time.Time) (all []chain.Commit) {
 	for age := census.HistoryWindow; age > 0; age-- {
 		commit := chain.Commit{Height: int64(height - age), Time: lastBlockTime.Add(-time.Duration(age) * time.Second), Votes: map[string]chain.Vote{}}
 		for ordinal, role := range roles {
-			// A late validator misses two of every six commits. The last ten commits alone then have too few gaps to
-			// show that the misses are normal, so the longer history is needed.
+			// A late validator misses two of every six commits. The last ten commits contain too few of these gaps to
+			// show that they are normal for this validator. The code under test must therefore look at the longer
+			// history.
 			late := role == VotesLate && (age+ordinal)%6 < 2
 			switch {
 			case !role.InSet():
