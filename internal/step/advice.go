@@ -19,8 +19,8 @@ func ErrorAdvice(err error) remedy.Advice {
 
 // CompleteAdvice rewrites the commands in the advice of err so that a user can run them as printed. It adds the flags
 // by which the user has accepted a risk for this run, such as --allow-pause. It also replaces "run the command again"
-// with the actual command, because the user does not always know it: nobody has typed the command of an automatic
-// repair, or of the operation that "tx submit" starts.
+// with the actual command, because the user has not always typed that command. For example, Rollcall starts an
+// automatic repair by itself, and "tx submit" starts another operation on the user's behalf.
 func (s *Session) CompleteAdvice(err error) error {
 	if err == nil {
 		return nil
@@ -63,9 +63,10 @@ func (s *Session) runCommand() remedy.Command {
 	result := remedy.On(string(s.Common.Operation), s.Common.Names...).WithParameter(operation.ParamValidators, s.Common.Wanted).
 		WithParameter(operation.ParamAllowPause, s.MayPauseChain()).WithParameter(operation.ParamNoRollback, flags.NoRollback).
 		WithParameter(operation.ParamAbandonDelegations, flags.AbandonDelegations).WithParameter(operation.ParamKeepOld, flags.KeepOld)
-	// When a run resumes a rolling restart, the original flags are only in the recorded plan. A new run that a user
-	// starts inherits that plan too, but its flags are not taken from the plan, because this user has not accepted the
-	// risk.
+	// Suppose that a user starts a rolling restart with --no-rollback, and that run is interrupted. The run that
+	// resumes it automatically has no flags of its own, so take the flag from the plan in the status. If a user starts
+	// a new run instead, that run also continues the plan. But the flag is then not taken from the plan, because this
+	// user has not accepted the risk.
 	if s.Common.Resume && s.LockHold != nil && s.Network != nil {
 		result = result.WithParameter(operation.ParamNoRollback, plan.IsUnfinishedNoRollbackRoll(s.Network.Status.LastOperation))
 	}

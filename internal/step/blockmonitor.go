@@ -133,7 +133,8 @@ func (m *BlockMonitor) poll(ctx context.Context, adapter chain.Adapter) {
 
 // maxPlausibleInterval bounds the block interval that is computed from one pair of blocks. The difference of their
 // timestamps can be huge: the chain might have halted in between, or the first timestamp might be the genesis time or
-// the Unix epoch. The delay between polls grows with the interval, so without this bound it could be days.
+// the Unix epoch. The delay between polls is a fraction of the interval, so an interval of years would delay the next
+// poll by days.
 const maxPlausibleInterval = time.Minute
 
 // countNewBlocks counts the blocks that a node has committed since its previous sample.

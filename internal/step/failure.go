@@ -55,10 +55,12 @@ func (s *Session) censusAfterFailure(ctx context.Context, isFinal bool) *census.
 	return observed
 }
 
-// suspectedSecrets returns the validators whose Secrets might, after this failure, hold a key that differs from the key
-// in status.roster. The caller reads those Secrets and records each mismatch in the status. The watcher (the Deployment
-// that reconciles continuously) would not notice a mismatch otherwise, because it reads a Secret only if the status
-// gives a reason to suspect it.
+// suspectedSecrets returns the validators whose Secrets should be read after this failure, because they might hold
+// another consensus key than status.roster records. These are all validators if the step load-keys has failed, and the
+// named validators if a key change has failed.
+//
+// The caller records each mismatch in the status. The watcher (the Deployment that reconciles continuously) depends on
+// that record, because it reads a Secret only if the status indicates a problem with it.
 func (s *Session) suspectedSecrets(observed *census.Census) roster.Ordinals {
 	if s.Step == "load-keys" {
 		return observed.Ordinals()
@@ -112,8 +114,8 @@ func (s *Session) recordFailureBeforeLock(ctx context.Context, err error) {
 }
 
 // recordFailure writes a step's failure to the ValidatorNetwork's status, unless another run has taken over the lock.
-// It also releases the lock if the run ends here: if a retry would not help, or if a signal has canceled ctx. Other
-// runs then need not wait for Argo's exit handler or for the lock's TTL.
+// It also releases the lock if the run ends here, so that other runs need not wait for Argo's exit handler or for the
+// lock's TTL. The run ends here if a retry would not help, or if a signal has canceled ctx.
 func (s *Session) recordFailure(ctx context.Context, err error) {
 	code := fault.CodeOf(err)
 	if s.LockHold == nil || code == fault.LockLost {

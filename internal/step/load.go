@@ -38,8 +38,8 @@ func LoadFromEnvironment(config any) error {
 func loadField(field reflect.StructField, value reflect.Value) error {
 	prefix := EnvPrefix
 	switch text, isSet := os.LookupEnv(envKey(field)); {
-	// An empty variable counts as unset, except for the number of validators. An empty number comes from a workflow
-	// parameter that was left empty by mistake, and must be rejected.
+	// An empty variable counts as unset. The exception is the number of validators: an empty value means that a user
+	// has left that workflow parameter empty by mistake, so validateText must see it and reject it.
 	case text != "" || isSet && field.Type == reflect.TypeFor[ValidatorCount]():
 		if err := validateText(value, text); err != nil {
 			return err

@@ -72,8 +72,8 @@ func (s *Session) hasStake(ctx context.Context, observed *census.Census, ordinal
 // that a user has started without a planning step.
 func (s *Session) followsPlan(n *v1alpha1.ValidatorNetwork) bool {
 	op := n.Status.LastOperation
-	// Tests can disable the safety check "members-by-name", to show that an edit of the spec would then change which
-	// validators a run acts on.
+	// Tests can make this method return false by disabling the safety check "members-by-name". They use that to show
+	// that, without the check, an edit of the spec changes which validators a run acts on.
 	if operation.Get(s.Common.Operation).Restarts || op == nil || op.Run.UID != s.Common.RunUID || guardswitch.DisabledByTest("members-by-name") {
 		return false
 	}

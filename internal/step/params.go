@@ -53,8 +53,8 @@ func (c Common) IsRepair() bool { return c.Repair }
 // Operation is the name of an operation, such as scale-up.
 type Operation = operation.Name
 
-// Side is a network's role in the move of a validator's key between two networks: the destination (in) or the source
-// (out). It is empty for a move within one network.
+// Side is a network's role in the move of a validator's key between two ValidatorNetworks on the same chain: the
+// destination (in) or the source (out). It is empty for a move within one network.
 type Side string
 
 // The sides.

@@ -11,7 +11,8 @@ import (
 // until the result ends it. The zero value continues the wait.
 //
 // A poll also returns an error, for a request that has failed. A wait retries such an error if its code is
-// fault.Transient or fault.TimedOut, so an error that must end the wait regardless of its code belongs in Failure.
+// fault.Transient or fault.TimedOut. To end the wait with an error that has one of those codes, a poll must put the
+// error in the field Failure.
 type PollResult struct {
 	Done bool
 	// WaitingFor is what is still missing, for the progress log.

@@ -29,9 +29,9 @@ func (s *Session) checkRestartsAllowed() (err error) {
 	}
 	if len(nodes) == 0 {
 		nodes = s.DesiredNodes()
-		// A rolling restart without names restarts only the pods with a new template. Those pods are not known yet, so
-		// the check is left to the planning step. The exception is a network with only watch-only nodes, which Rollcall
-		// monitors but never restarts: it is refused below.
+		// A rolling restart without names restarts only the pods whose pod template has changed. Those pods are not
+		// known yet, so the check is left to the planning step. But if all nodes are watch-only (Rollcall monitors
+		// them, and never restarts them), no pod can qualify, and the loop below refuses the run at once.
 		if op.SelectsPods && slices.ContainsFunc(nodes, func(ordinal int) bool { return !s.Layout.IsWatchOnly(ordinal) }) {
 			return nil
 		}
@@ -75,6 +75,6 @@ func (s *Session) IsStartedByReconcile() bool {
 }
 
 // IsRepairInWatcher reports whether this is a repair that runs in the process of the watcher, the Deployment that
-// reconciles continuously. All such repairs share the UID of the watcher's pod, so an equal run UID does not indicate a
-// retry.
+// reconciles continuously. Usually, a run with the same UID as the previous run is a retry of that run. That does not
+// hold for these repairs, because they all use the UID of the watcher's pod.
 func (s *Session) IsRepairInWatcher() bool { return s.Common.Repair && s.Common.RunKind == "Pod" }

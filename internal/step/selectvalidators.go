@@ -38,8 +38,9 @@ func (s *Session) SelectValidators(ctx context.Context, inputs network.CountInpu
 	if err := network.CheckCount(s.Network, count); err != nil {
 		return err
 	}
-	// The selection fails if the network lists fewer validators than the desired count. That must not block a restart
-	// or an upgrade of the running nodes.
+	// ValidatorsForCount returns an error, together with the validators that it has found, if the spec lists fewer
+	// validators than the desired count. An operation that only restarts running nodes, such as an upgrade, needs no
+	// additional validators, so it ignores that error.
 	s.DesiredValidators, err = s.Layout.ValidatorsForCount(count)
 	if err == nil || operation.Get(s.Common.Operation).Restarts && len(s.DesiredValidators) > 0 {
 		err = s.checkRestartsAllowed()
@@ -53,7 +54,8 @@ func (s *Session) SelectValidators(ctx context.Context, inputs network.CountInpu
 // DesiredNodes returns the chain nodes of the desired validators, including any redundant nodes.
 func (s *Session) DesiredNodes() roster.Ordinals { return s.Layout.NodesOf(s.DesiredValidators) }
 
-// Arrives reports whether the run moves a validator's key into this network from another network.
+// Arrives reports whether the run moves a validator's key into this ValidatorNetwork from another ValidatorNetwork on
+// the same chain.
 func (c Common) Arrives() bool {
 	return c.Side == SideIn && operation.Get(c.Operation).HasParameter(operation.ParamSide)
 }
@@ -61,8 +63,9 @@ func (c Common) Arrives() bool {
 // retires reports whether the run retires the validators that it names.
 func (c Common) retires() bool { return operation.Get(c.Operation).Retires }
 
-// addArrivingValidator adds to DesiredValidators the validator whose key moves in from another network. The count then
-// rises by one, so that validator must be the next in the fixed order.
+// addArrivingValidator adds to DesiredValidators the validator whose key moves in from another ValidatorNetwork. The
+// move raises the count by one, and a higher count adds validators in the fixed order. So the arriving validator must
+// be the next in that order.
 func (s *Session) addArrivingValidator(count int) (err error) {
 	for _, name := range s.Common.Names {
 		ordinal, _ := s.Layout.Ordinal(name)
@@ -85,8 +88,12 @@ func (s *Session) addArrivingValidator(count int) (err error) {
 	return nil
 }
 
-// adviceForLaterCandidate returns the advice for an arriving validator that other candidates precede. That also happens
-// if the count is lowered between the two runs of a handover, when the user can no longer choose another name.
+// adviceForLaterCandidate returns the advice for an arriving validator that is not next in the fixed order. (A
+// candidate is a validator that the spec lists, but that the count does not select yet.)
+//
+// The simple fix is to name the next candidate instead, but that is not always possible. Moving a key in takes two runs
+// in this network, and the first run settles the name. If the count is lowered before the second run, other candidates
+// come first again. The advice therefore also offers to stake those candidates.
 func (s *Session) adviceForLaterCandidate(ordinal, count int) remedy.Advice {
 	const nameNextCandidate = "name the next candidate instead"
 	for higherCount := count + 1; network.CheckCount(s.Network, higherCount+1) == nil; higherCount++ {

@@ -215,10 +215,12 @@ func (s *Session) UseNetwork(n *v1alpha1.ValidatorNetwork) error {
 // queryOrdinals returns the indexes of the chain nodes that the adapter uses for general chain queries. A few are
 // enough for failover, because a query about a specific node names its own endpoint.
 //
-// Validators that were last seen signing come first. Next come the other validators with voting power, which matters
-// after a halt, when no validator was seen signing. The list is then filled with the lowest indexes, although those
-// validators might have been removed, and with the validators' redundant nodes. A few followers (non-validator nodes)
-// come last.
+// The list has this order:
+//   - The validators that were last seen signing.
+//   - The other validators with voting power. They matter after a halt, when no validator was seen signing.
+//   - The validators with the lowest indexes, although they might have been removed.
+//   - The redundant nodes, which are additional chain nodes that share a validator's remote signer.
+//   - A few followers (non-validator nodes).
 func queryOrdinals(n *v1alpha1.ValidatorNetwork, desiredCount int) (ordinals []int) {
 	const maxEndpoints = 8
 	for _, entry := range n.Status.Roster {
@@ -261,10 +263,10 @@ func (s *Session) openAndRun(ctx context.Context, requirements sessionRequiremen
 	}
 	switch {
 	case err != nil || level < levelNetworkRead:
-		// Nothing to select: an error has occurred, or the step does not read the network. The steps with readsInDryRun
-		// are those that make the plan, so they select the validators from the spec. All later steps act on the
-		// validators in that plan.
+		// No validators are selected, because an error has occurred or the step does not read the network.
 	case level == levelLocked && !requirements.readsInDryRun && s.followsPlan(s.Network):
+		// A step that follows the planning acts on the validators in the plan. The steps with readsInDryRun are those
+		// that make the plan, so they select the validators from the spec, in the default case.
 		err = s.selectAcceptedMembers(ctx)
 	default:
 		err = s.SelectValidators(ctx, network.CountInputs{})
@@ -381,7 +383,8 @@ func (s *Session) NewReadOnlyLock(n *v1alpha1.ValidatorNetwork) (*lock.Lock, err
 }
 
 // highestToken returns the highest fencing token that the network or one of its StatefulSets has recorded. The
-// StatefulSets outlive a network that is deleted and created again, and refuse lower tokens.
+// StatefulSets matter if the ValidatorNetwork was deleted and created again. The new object has no token, but the
+// StatefulSets still have the old tokens, and a write to them with a lower token is refused.
 func (s *Session) highestToken(ctx context.Context, n *v1alpha1.ValidatorNetwork) (int64, error) {
 	var inNetwork, inStatefulSets int64
 	err := s.RunChecks(func() (err error) {

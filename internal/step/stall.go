@@ -13,8 +13,8 @@ import (
 )
 
 // A transition is the record of an unfinished change to a chain node, such as a restart. It is stalled if it cannot
-// continue without a user. An operation reports that with the error of NeedsUser, and the runtime stores the stall when
-// the step returns that error.
+// continue without a user. An operation reports a stall by returning the error that NeedsUser creates. When the step
+// returns that error, this package writes the stall to the ValidatorNetwork's status.
 
 // stallError is the failure of transitions that need a user.
 type stallError struct {
@@ -39,7 +39,8 @@ func NeedsUser(nodes roster.Ordinals, cause error) error {
 // IsStall reports whether err contains an error of NeedsUser.
 func IsStall(err error) bool { return len(stallsIn(err)) > 0 }
 
-// stallsIn returns the stalls in the tree of err. A stall follows those that it wraps, so that its advice prevails.
+// stallsIn returns the stalls in the tree of err. If one stall wraps another, the outer stall comes later in the
+// result. StoreStalls writes them in that order, so the outer stall's advice overwrites the inner stall's.
 func stallsIn(err error) (stalls []*stallError) {
 	for _, inner := range fault.UnwrapOneLevel(err) {
 		stalls = append(stalls, stallsIn(inner)...)
@@ -50,9 +51,11 @@ func stallsIn(err error) (stalls []*stallError) {
 	return stalls
 }
 
-// StoreStalls writes the stalls that err reports to the status, in one update. It returns err with the stalled nodes as
-// its subject, or the error of the update. Each stall is written only once, so an error that is returned later cannot
-// stall a transition that the run has continued in the meantime.
+// StoreStalls writes the stalls that err reports to the status, in one update. It returns err, annotated with the names
+// of the stalled nodes, or the error of the update.
+//
+// Each stall is written only once. Suppose that a caller stores a stall, gets the transition going again, and later
+// returns the same error. A second write would mark the transition as stalled although it no longer is.
 func (s *Session) StoreStalls(ctx context.Context, err error) error {
 	stalls := slices.DeleteFunc(stallsIn(err), func(stall *stallError) bool { return stall.isStored })
 	if len(stalls) == 0 {

@@ -15,9 +15,9 @@ import (
 )
 
 // This file maintains status.transactions: the pending transactions that do not change the validator set, such as
-// governance proposals and votes. They are recorded so that a retry does not send them twice. Only a command that would
-// send them again waits for their result. A validator's pending staking transaction is different: it is recorded in
-// status.roster, and also delays other commands.
+// governance proposals and votes. They are recorded so that a retry does not send them twice. A recorded transaction
+// delays only a command that would send it again: that command first waits for the result. A validator's pending
+// staking transaction is handled elsewhere. It is recorded in status.roster, and other commands wait for it too.
 
 // SendRecordedTransactions calls send with a chain.Origin that records each transaction in the status before its
 // broadcast. send may use the Origin from several goroutines. The session must hold the lock. After a failure the
@@ -38,7 +38,8 @@ func (s *Session) SendRecordedTransactions(ctx context.Context, kind v1alpha1.Tx
 }
 
 // forgetTransactions removes the records of one kind. A failure is only logged. A leftover record merely costs one
-// query later, whereas failing the step could leave a governance proposal without its votes.
+// query later. Failing the step would be worse: if it has just submitted a governance proposal, it would end before it
+// has sent the votes.
 func (s *Session) forgetTransactions(ctx context.Context, kind v1alpha1.TxKind) {
 	if _, err := s.Store.UpdateStatus(ctx, s.LockHold.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
 		before := len(n.Status.Transactions)

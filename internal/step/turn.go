@@ -83,9 +83,11 @@ func (t *turn) writeState(state string) error {
 	return err
 }
 
-// await waits until the previous step has ended. skipReason is set if that step did not succeed. If a signal ends the
-// wait, await returns an error instead of a skipReason. A skipped step exits successfully, so if the previous step
-// succeeded too, the incomplete run would seem successful.
+// await waits until the previous step has ended. skipReason is set if that step did not succeed.
+//
+// If a signal ends the wait, await returns an error instead of a skipReason, because a skipped step exits with code 0.
+// Suppose that the previous step still succeeds after the signal. All containers would then have exited with code 0,
+// and the run would look successful although this step never ran.
 func (t *turn) await(ctx context.Context) (skipReason string, err error) {
 	if t == nil {
 		return "", nil

@@ -23,8 +23,9 @@ func (s *Session) toleratesUnreadable(ordinal int) bool {
 	if op.Restarts && slices.Contains(s.Common.Names, s.Layout.Name(ordinal)) {
 		return false
 	}
-	// An upgrade continues, because the chain halts at its height in any case. A retired validator (one that was
-	// removed by name) only has to be unstaked, which needs no access to its cluster.
+	// An upgrade (op.WaitsForHeight) continues: the chain halts at the upgrade height even if a cluster is unreachable,
+	// so the reachable nodes must still get the new binary. A retired validator (one that was removed by name) only has
+	// to be unstaked, which needs no access to its cluster.
 	return s.TolerateUnreadableClusters || s.continuesMove() || op.WaitsForHeight || s.Layout.IsRetired(s.Layout.ValidatorOf(ordinal))
 }
 
@@ -45,8 +46,9 @@ func (s *Session) hasMoved(ordinal int) bool {
 	return recordedPlan.Handover != nil && recordedPlan.Handover.ToCluster == s.Layout.Cluster(ordinal) && op.Run.UID == s.Common.RunUID
 }
 
-// RequireOnlyClustersOf makes the step require only the clusters of the given nodes, until restore is called. A
-// validator that is already restarting must not miss blocks because another cluster does not respond.
+// RequireOnlyClustersOf makes the step require only the clusters of the given nodes, until restore is called. The step
+// then tolerates any other cluster that cannot be read. For example, a step that has stopped a validator must finish
+// the restart even if an unrelated cluster does not respond, because the validator misses blocks until then.
 func (s *Session) RequireOnlyClustersOf(nodes roster.Ordinals) (restore func()) {
 	previous := s.requiredNodes
 	s.requiredNodes = &nodes

@@ -27,10 +27,11 @@ const (
 	upgradeLeadTime = 2 * time.Minute
 )
 
-// yieldToUpgrade returns a context that is canceled when an upgrade in spec.upgrades needs the lock. It applies to the
-// operations that stake or unstake validators, because any later run can continue their work. An operation that
-// restarts validators is not canceled, because it must first get them signing again. Such an operation checks for an
-// upgrade itself while it verifies their signatures.
+// yieldToUpgrade returns a context that is canceled when an upgrade in spec.upgrades needs the lock.
+//
+// Only an operation that stakes or unstakes validators is canceled, because any later run can continue its work. An
+// operation that restarts validators must not stop before they sign again. Such an operation checks for an upgrade
+// itself, while it verifies their signatures.
 func (s *Session) yieldToUpgrade(ctx context.Context) (_ context.Context, stop func()) {
 	if op, known := operation.Find(s.Common.Operation); !known || op.Restarts {
 		return ctx, func() {}
@@ -80,9 +81,9 @@ func willHalt(ctx context.Context, clients *kube.Clients, n *v1alpha1.ValidatorN
 	return false
 }
 
-// dueUpgrade returns the upgrade of spec.upgrades that the chain has reached, or will reach within upgradeLeadTime. If
-// the chain is halted below the upgrade's height, the upgrade is not due, because the current run might be what gets
-// the chain going again.
+// dueUpgrade returns the upgrade of spec.upgrades that the chain has reached, or will reach within upgradeLeadTime. An
+// upgrade is not due if the chain has halted before the upgrade's height. The current run might be fixing that halt,
+// and the chain cannot reach the upgrade until the halt is fixed, so the run keeps the lock.
 func dueUpgrade(ctx context.Context, chainAdapter chain.Adapter, n *v1alpha1.ValidatorNetwork) (upgrade chain.Upgrade, due bool) {
 	upgrader, ok := chainAdapter.(chain.UpgradePlanReporter)
 	if !ok {

@@ -180,8 +180,9 @@ func (s *Session) wait(ctx context.Context, spec waitSpec, poll Poll) error {
 
 // timeoutError is the error of a wait whose time is up.
 func (w waitSpec) timeoutError(waited time.Duration, last waitState) error {
-	// Callers treat a timeout as a failure, and might roll back their change. An authorization error or an unreadable
-	// cluster does not show that anything has failed, so that error is returned instead.
+	// If the last poll was denied access or could not read a cluster, the awaited change might well have succeeded
+	// unseen. Return the poll's error and not a timeout, because callers treat a timeout as a failure, and might roll
+	// back their change.
 	if !last.deniedAt.IsZero() || errors.Is(last.err, workload.ErrClusterUnreadable) {
 		return last.err
 	}

@@ -71,8 +71,8 @@ func TraitsOf(transition *v1alpha1.Transition) Traits {
 func (t Traits) IsRestartOrRollback() bool { return t.IsRollingRestart || t.IsRollback }
 
 // KeepsRevision reports whether the purpose of the transition is to change the key or the data, and not the revision of
-// the pod template. A chain upgrade, which gives the pod a new revision, therefore does not make such a transition
-// obsolete.
+// the pod template. The difference matters when a chain upgrade gives the pod a new revision. That makes a pending
+// change of the revision obsolete, but a change of the key or the data must still be finished.
 func (t Traits) KeepsRevision() bool { return t.ChangesKey || t.ReplacesData }
 
 // KeepsData reports whether the new pod must find the data that the deleted pod had.

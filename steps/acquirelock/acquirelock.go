@@ -78,8 +78,9 @@ func acquire(ctx context.Context, s *step.Session, cfg Config) (step.Result, err
 			WithAdvice("check the current state with %s before you retry", remedy.Status())
 		return step.Result{}, errors.Join(err, heldLock.Release(context.WithoutCancel(ctx)))
 	}
-	// A ValidatorNetwork that was deleted and recreated has lost its desired validator count, so it looks like a new
-	// network. The previous fencing token distinguishes the two cases: it is above 0 if earlier runs have taken place.
+	// A ValidatorNetwork that was deleted and recreated has lost its status, and with it the desired validator count.
+	// It looks like a new network, but must keep the validators that are running. The lock outlives the
+	// ValidatorNetwork, so a previous fencing token above 0 shows that the network is not new.
 	countInputs := network.CountInputs{LockToken: heldLock.Token() - 1}
 	countInputs.RunningValidators, err = countCurrentValidators(ctx, s, workloads, countInputs.LockToken)
 	if err == nil {
@@ -91,8 +92,8 @@ func acquire(ctx context.Context, s *step.Session, cfg Config) (step.Result, err
 	desiredCount := len(s.DesiredValidators)
 	op := s.OperationRecord(int32(desiredCount), heldLock.Token())
 	// Until the plan step runs, op.Plan holds the user's request, from which a later run can continue if this run dies.
-	// A resumed run records no request: it has no validator names, and a request without names would mean all
-	// validators.
+	// A resumed run must not record a request. It is started without validator names, and a later run would read a
+	// request without names as a request for all validators.
 	if !cfg.Resume {
 		op.Plan = plan.Request{Names: cfg.Names, Image: cfg.Image, Height: cfg.Height, HaltHeight: cfg.HaltHeight, NoRollback: cfg.NoRollback}.Encode(op.Type)
 	}
@@ -107,9 +108,10 @@ func acquire(ctx context.Context, s *step.Session, cfg Config) (step.Result, err
 		if !cfg.Repair {
 			network.ResetAttempts(n)
 		}
-		// The status may still hold an earlier run's plan. If this run dies before it records its own plan, the
-		// reconcile step continues with that earlier plan. If the earlier plan specifies --no-rollback and this run
-		// does not, replace that plan with this run's request.
+		// BeginOperation may have kept the plan of an earlier, unfinished run. Suppose that the earlier run used
+		// --no-rollback and this run does not. If this run dies before it records its own plan, the reconcile step
+		// continues with the earlier plan, and so without the rollback that this user expects. To prevent that, replace
+		// the earlier plan with this run's request.
 		if !cfg.Resume && !cfg.NoRollback && disablesRollback(n.Status.LastOperation) {
 			n.Status.LastOperation.Plan = op.Plan
 		}
@@ -131,9 +133,9 @@ func acquire(ctx context.Context, s *step.Session, cfg Config) (step.Result, err
 // countCurrentValidators returns the current number of validators. If they share one StatefulSet, the number follows
 // from its replicas.
 //
-// If each validator has its own workload, only the chain has the number. The chain is queried only if the number is
-// needed, which is when the status has no desired count although earlier runs have taken place. Otherwise the result is
-// 0.
+// If each validator has its own workload, only the chain has the number. The number is needed only if the status has
+// lost its desired count: the status has none, although previousToken shows that earlier runs have taken place. In any
+// other case, the function returns 0 without a query.
 func countCurrentValidators(ctx context.Context, s *step.Session, workloads *workload.NodeStates, previousToken int64) (int32, error) {
 	if workloads.SharedStatefulSet != nil {
 		return int32(workloads.Layout.ValidatorCountForReplicas(workload.Replicas(workloads.SharedStatefulSet))), nil

@@ -43,7 +43,7 @@ func run(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) 
 	return upgrade.AwaitHeight(ctx, s, cfg.Target)
 }
 
-// Target is the image of an upgrade, and its expected height.
+// Target describes the upgrade that a user requests, such as its image and its expected height.
 type Target = upgrade.Target
 
 // Next identifies the chain's next upgrade, which is the upgrade that a run carries out.

@@ -148,9 +148,10 @@ func planImageTrials(
 	return planned, nil
 }
 
-// alwaysTolerated lets a trial pod run on a cordoned Kubernetes node. It also keeps a PreferNoSchedule taint from
-// outweighing the pod's preferred node affinity. Other NoSchedule taints are not tolerated: they include the taints of
-// an unreachable Kubernetes node, where the pod would never start.
+// alwaysTolerated lets a trial pod run on a cordoned Kubernetes node. It also tolerates every PreferNoSchedule taint.
+// The pod selects its Kubernetes node only by a preferred affinity, and such a taint could make the scheduler choose
+// another node. NoSchedule taints other than the cordon are not tolerated, because an unreachable Kubernetes node has
+// such a taint, and the pod would never start there.
 var alwaysTolerated = []corev1.Toleration{
 	{Key: corev1.TaintNodeUnschedulable, Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoSchedule},
 	{Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectPreferNoSchedule},

@@ -61,14 +61,15 @@ func manifestCounts(object metav1.Object, current int32) (counts []manifestCount
 	return counts
 }
 
-// isNewRequest reports whether a manifest's count is a new request. The count must differ from the same manager's
-// previous count, and from the latest count of any manifest. A manager's first count is never new, because its file may
-// be old.
+// isNewRequest reports whether a manifest's count is a new request. The count must differ from two earlier counts: the
+// same manager's previous count, and the count of the most recently applied manifest. A manager's first count is never
+// new, because its file may be old.
 //
-// A manager that uses Update leaves no trace when it writes an unchanged value. If there is such a manager, a count is
-// not new either if Rollcall itself has written that count since the manager's previous count. For example, Rollcall
-// scales from 4 to 5, and the manifest is changed to 5, which leaves no trace. Rollcall then scales to 6. When the
-// manifest is reapplied, its 5 looks new, but is not.
+// A manager that uses Update, as opposed to server-side apply, leaves no trace in managedFields when it writes an
+// unchanged value. Suppose that Rollcall scales from 4 to 5, and a user then changes the manifest from 4 to 5. That
+// write leaves no trace, so the manifest's recorded count stays 4. Rollcall later scales to 6. When the manifest is
+// reapplied, its 5 looks new, but is not. So if any manager uses Update, there is one more rule: a count is not new if
+// Rollcall itself has written it after the manager's previous count.
 //
 // recorded is status.manifests, newest first. Its field Quiet marks a manager that uses Update.
 func isNewRequest(recorded []v1alpha1.ManifestNumbers, candidate manifestCount) bool {
@@ -92,7 +93,8 @@ func isNewRequest(recorded []v1alpha1.ManifestNumbers, candidate manifestCount) 
 	return false
 }
 
-// The CRD's limit on the entries of status.manifests, and the limit on those entries that are Rollcall's own counts.
+// maxManifestCounts is the CRD's limit for the length of status.manifests. That list also records the counts that
+// Rollcall itself has written, and maxRollcallCounts limits those entries.
 const (
 	maxManifestCounts = 64
 	maxRollcallCounts = 32
@@ -136,9 +138,10 @@ func RecordManifestCounts(n *v1alpha1.ValidatorNetwork) (changed bool) {
 	return addManifestCounts(&n.Status.Manifests, manifestCounts(n, n.Spec.Validators))
 }
 
-// PendingManifestChange describes the tool, such as a GitOps controller, that has applied a count other than its
-// recorded count; empty if there is none. Such a tool might still be in the middle of its change. kubectl is ignored,
-// because it applies a whole change in one request.
+// PendingManifestChange reports a tool, such as a GitOps controller, whose latest count differs from its count in
+// status.manifests. The result is a text such as "kustomize-controller specifies 5", or empty if there is no such tool.
+// The tool might still be in the middle of a change that takes several writes. kubectl is ignored, because it applies a
+// whole change in one request.
 func PendingManifestChange(n *v1alpha1.ValidatorNetwork) string {
 	for _, specified := range manifestCounts(n, n.Spec.Validators) {
 		i := slices.IndexFunc(n.Status.Manifests, func(m v1alpha1.ManifestNumbers) bool { return m.By == specified.manager })
@@ -291,8 +294,9 @@ func lastAcceptedCount(n *v1alpha1.ValidatorNetwork, inputs CountInputs) int32 {
 		// The ValidatorNetwork was deleted and recreated. Its manifest may be old, so keep the running count.
 		return max(inputs.RunningValidators, n.Spec.Safety.MinValidators)
 	case managedBefore && !isSetDeliberately(fieldmanager.Writers(n.ManagedFields, "spec", "validators")):
-		// An earlier Rollcall release, which did not write status.wanted, has managed the network. A manifest has
-		// overwritten the count since, so the accepted count is only in the history.
+		// An earlier Rollcall release has managed the network. That release stored the accepted count in
+		// spec.validators, and did not write status.wanted. A manifest has overwritten spec.validators in the meantime,
+		// so only the history of operations still has the accepted count.
 		if previous := acceptedCountFromHistory(n, inputs.RunningValidators); previous > 0 {
 			return previous
 		}
@@ -331,8 +335,8 @@ func OperationsNewestFirst(n *v1alpha1.ValidatorNetwork) (ops []v1alpha1.Operati
 }
 
 // LatestManifestSpecifies reports whether the most recently applied manifest specifies the given number of validators.
-// If so, it is pointless for Rollcall to revert that count after a failed operation, because the manifest would make it
-// the desired count again.
+// The answer matters after a failed operation. Suppose that the manifest specifies 5, and the scale-up from 4 to 5
+// fails. It is pointless for Rollcall to revert the desired count to 4, because the manifest would set it to 5 again.
 func LatestManifestSpecifies(n *v1alpha1.ValidatorNetwork, validators int32) bool {
 	i := slices.IndexFunc(n.Status.Manifests, func(m v1alpha1.ManifestNumbers) bool { return m.By != fieldManager })
 	return i >= 0 && n.Status.Manifests[i].Validators == validators

@@ -25,8 +25,9 @@ func MembershipOf(layout roster.Layout, members roster.Ordinals) Membership {
 	return Membership{Members: layout.Names(members), Retired: layout.ListedRetiredNames()}
 }
 
-// inferMembers fills an empty status.members if the result is unambiguous. That is the case if an earlier release has
-// recorded the members in another form, or if the staked validators are exactly those with the lowest ordinals.
+// inferMembers fills an empty status.members if the result is unambiguous. The result is unambiguous in two cases:
+//   - An earlier Rollcall release has recorded the members in another form, which roster.Members reads.
+//   - The staked validators are exactly those with the lowest ordinals.
 func inferMembers(n *v1alpha1.ValidatorNetwork) (changed bool) {
 	if len(n.Status.Members) > 0 || n.Status.Wanted == 0 {
 		return false
@@ -105,9 +106,12 @@ func (s *Store) EditMembership(ctx context.Context, decide func(*v1alpha1.Valida
 }
 
 // FreezeOrdinals saves the ordinals that the validators have in n. Later updates through this store see status.roster
-// with those ordinals. A step of an operation identifies validators by their index in the spec.workload.names that it
-// read. Without FreezeOrdinals, an edit of that list during the step would make the step write one validator's state
-// into another's entry. The same applies to spec.workload.nodes and spec.workload.followers.
+// with those ordinals.
+//
+// A step of an operation identifies validators by their index in spec.workload.names. Suppose that the step reads the
+// list [a, b], and a user then changes it to [b, a]. The step still means a by ordinal 0, so without FreezeOrdinals it
+// would write the state of a into the entry of b. The lists spec.workload.nodes and spec.workload.followers are saved
+// for the same reason.
 func (s *Store) FreezeOrdinals(n *v1alpha1.ValidatorNetwork) {
 	workloadSpec := n.Spec.Workload
 	snapshot := ordinalSnapshot{

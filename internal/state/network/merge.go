@@ -14,10 +14,11 @@ import (
 
 // This file merges the copies of a ValidatorNetwork that spans several Kubernetes clusters. The newest status wins as a
 // whole. The spec is merged section by section, where a section is usually one top-level field. Each copy has a stamp:
-// an annotation with the version of each section (see stamp.go). Once the copies have stamps, the result does not
-// depend on the reader's cluster, so readers in different clusters agree.
+// an annotation with the version of each section (see stamp.go). A token is the fencing token of the network's lock,
+// which increases with each operation. Once the copies have stamps, the result does not depend on the reader's cluster,
+// so readers in different clusters agree.
 
-// existingCopies returns the members' copies that exist, sorted by cluster.
+// existingCopies returns the copies of the clusters that have the ValidatorNetwork, sorted by cluster.
 func (r *mergedNetwork) existingCopies() (all []*replica) {
 	for i := range r.replicas {
 		if r.replicas[i].network != nil {
@@ -43,8 +44,10 @@ func (r *mergedNetwork) merge(upgrades []SchemaUpgrade) (err error) {
 		"spec":       spec,
 	}
 	if status := objectField(r.newestStatusCopies[0].stored, "status"); status != nil {
-		// The status has observed the merged spec only if no copy has a new edit, and every copy with the newest status
-		// has observed its own generation.
+		// An observedGeneration that equals metadata.generation means that the status reflects the current spec. For
+		// the merged network, that is true only if both of these hold:
+		//   - No copy has a new edit by a user.
+		//   - In every copy with the newest status, observedGeneration equals that copy's own generation.
 		edited := slices.ContainsFunc(copies, r.hasEdit)
 		r.document["status"] = mapObservedGenerations(status, func(condition string, _ int64) int64 {
 			outdated := func(c *replica) bool { return !c.hasObservedGeneration(condition) }
@@ -103,8 +106,8 @@ func filterCopies(copies []*replica, keep func(*replica) bool) []*replica {
 }
 
 // largestEqualGroup returns the largest group of equal copies. Copies with the same version number can differ, because
-// two writers can use that number concurrently. Only one of the writers reaches a majority. If the groups are equally
-// large, the group that wrote the field last wins.
+// two writers can use that number concurrently. Only one of the writers reaches a majority. Among equally large groups,
+// the group in which field was written most recently wins.
 func largestEqualGroup(copies []*replica, field string, equal func(a, b *replica) bool) []*replica {
 	copiesEqualTo := func(a *replica) []*replica {
 		return filterCopies(copies, func(b *replica) bool { return a == b || equal(a, b) })
@@ -187,7 +190,8 @@ func (r *mergedNetwork) mergeSpec(copies []*replica) document {
 		maps.Copy(spec, newest[0].sections[name].fields)
 	}
 	if source := r.sectionSources["clusters"]; source == nil || source.listGeneration() < r.clusterListSource.listGeneration() {
-		// Use the newest list of member clusters, because the read has counted its majority against that list.
+		// The spec's list of clusters is missing, or older than the list that the read has used to decide whether a
+		// majority responded. Use that newer list in the merged spec too.
 		maps.Copy(spec, r.clusterListSource.sections["clusters"].fields)
 	}
 	if count := r.countSource.network.Spec.Validators; count > 0 {
@@ -196,9 +200,11 @@ func (r *mergedNetwork) mergeSpec(copies []*replica) document {
 	return spec
 }
 
-// copiesForSpecMerge returns the copies whose spec takes part in the merge. That excludes a copy without a stamp, such as
-// an old manifest applied to a rebuilt cluster. If no copy has a stamp yet, it returns only the copy with the
-// highest token, and among those the copy that was edited last.
+// copiesForSpecMerge returns the copies whose spec takes part in the merge.
+//   - If any copy has a stamp, the copies without a stamp are excluded. Such a copy results, for example, from applying
+//     an old manifest to a rebuilt cluster.
+//   - If no copy has a stamp yet, the result is a single copy: the copy with the highest token. A tie goes to a copy
+//     with the newest status, and then to the copy that was edited last.
 func (r *mergedNetwork) copiesForSpecMerge(copies []*replica) []*replica {
 	newestStamp := highestScoring(copies, func(c *replica) []int64 { return []int64{c.stamp.SinceRevision} })[0].stamp
 	r.stampRevision = newestStamp.SinceRevision
@@ -222,9 +228,11 @@ func (r *mergedNetwork) copiesForSpecMerge(copies []*replica) []*replica {
 	return filterCopies(copies, func(c *replica) bool { return c.stamp.Sections != nil })
 }
 
-// pickCountSource selects the copy that provides spec.validators and managedFields. In descending priority, it prefers:
-// a copy in which a new validator count was requested; a copy with a manifest's count that the status has not recorded
-// yet; a copy with a manifest's count that is not in effect; the copy that was written last.
+// pickCountSource selects the copy that provides spec.validators and managedFields. It prefers, in this order:
+//   - a copy in which a new validator count was requested;
+//   - a copy with a manifest's count that the status has not recorded yet;
+//   - a copy with a manifest's count that is not in effect;
+//   - the copy that was written last.
 func (r *mergedNetwork) pickCountSource(copies []*replica) *replica {
 	return highestScoring(copies, func(c *replica) []int64 {
 		n := *c.network

@@ -1,9 +1,9 @@
 // Package network reads and writes the ValidatorNetwork: its desired state, observed state and
 // operation history.
 //
-// A run is the Workflow, Job or Pod that carries out an operation under the network's lock. Every
-// write is a compare-and-swap that carries the fencing token of that lock, and a stale token fails
-// with fault.LockLost.
+// A run is the Workflow, Job or Pod that carries out an operation under the network's lock. The lock has a fencing
+// token, a number that rises with each acquisition. Every write is a compare-and-swap that carries the writer's token,
+// and a write with an outdated token fails with fault.LockLost.
 //
 // A network that spans several Kubernetes clusters (its member clusters) has a copy in each. Reads and writes then
 // require a majority, and the store updates outdated copies and logs that it did.
@@ -270,9 +270,10 @@ func (s *Store) SetMembership(ctx context.Context, token int64, members Membersh
 }
 
 // SetMembershipForRepair is SetMembership for a repair: an operation that the periodic reconciliation has started by
-// itself. running is the number of running validators. The reconciliation chose the repair's validator count some
-// seconds earlier, and a user might have edited the desired count since. The repair is refused if it would overwrite
-// such an edit.
+// itself. running is the number of running validators.
+//
+// Suppose that the reconciliation starts a repair to 5 validators, and a user sets the desired count to 7 a second
+// later. Recording the repair's 5 members would overwrite that edit, so the method refuses the repair.
 func (s *Store) SetMembershipForRepair(ctx context.Context, token int64, members Membership, running int) (*v1alpha1.ValidatorNetwork, error) {
 	var outdatedErr error
 	n, err := s.updateWithFrozenOrdinals(ctx, token, statusAndSpec, func(n *v1alpha1.ValidatorNetwork) bool {
@@ -282,6 +283,8 @@ func (s *Store) SetMembershipForRepair(ctx context.Context, token int64, members
 	return n, cmp.Or(err, outdatedErr)
 }
 
+// checkRepairCountCurrent returns an error if count, a repair's target number of validators, would overwrite a
+// different desired count.
 func checkRepairCountCurrent(n *v1alpha1.ValidatorNetwork, count, running int) error {
 	desired := ResolveDesiredCount(n, CountInputs{})
 	keepsRunningCount := desired.ChangedBy == nil && count == running
@@ -320,9 +323,10 @@ func applyMembership(n *v1alpha1.ValidatorNetwork, token int64, members Membersh
 	return true
 }
 
-// UpdateStatusAndCount writes the status after a check that starts no operation. mutate is as in UpdateStatus. Unless a
-// new validator count was requested, it also restores spec.wanted if a tool has removed that field, and records the
-// counts that manifests specify.
+// UpdateStatusAndCount writes the status when a reconciliation has checked the network and starts no operation. mutate
+// is as in UpdateStatus. The method also restores spec.wanted if a tool has removed that field, and records the
+// validator counts that manifests specify. It skips these two tasks while a request for a new count waits for a run to
+// accept it.
 func (s *Store) UpdateStatusAndCount(
 	ctx context.Context, token int64, inputs CountInputs, mutate func(*v1alpha1.ValidatorNetwork) bool,
 ) (*v1alpha1.ValidatorNetwork, error) {
@@ -344,7 +348,9 @@ func syncDesiredCount(n *v1alpha1.ValidatorNetwork, inputs CountInputs) (changed
 		return false // there is no count, or it is a new request that a run must accept first
 	}
 	if n.Status.Wanted == 0 && inputs.RunningValidators > 0 && inputs.RunningValidators != desired.Count {
-		return false // the user may have intended the running count; the first run decides
+		// No run has accepted a count yet, and the spec differs from the number of running validators. The user may
+		// have intended either number, so leave the decision to the first run.
+		return false
 	}
 	// If Rollcall or a manual edit is a field manager of spec.validators, a server-side apply of a manifest would conflict.
 	_, owned := fieldmanager.ReleaseField(n.ManagedFields, "spec", "validators")

@@ -49,12 +49,13 @@ func beginOperation(n *v1alpha1.ValidatorNetwork, op v1alpha1.Operation, canBeRe
 		if last.Run.UID == op.Run.UID && sameOperation {
 			op.StartedAt, op.Plan = last.StartedAt, last.Plan
 		} else {
-			// An operation that restarts pods inherits the plan of an unfinished operation of the same type. Only that
-			// plan shows which validators were restarted, which key was given up, or at which height an upgrade took
-			// place.
+			// op is a new operation. If it restarts pods, and the last operation is an unfinished one of the same type,
+			// op takes over that operation's plan. Only that plan shows which validators were restarted, which key was
+			// given up, or at which height an upgrade took place.
 			//
-			// There is one exception. A run that only resumes earlier work has no plan of its own. It inherits the plan
-			// if the earlier run died, but not if the earlier run reported a failure.
+			// There is one exception. A run that only resumes earlier work arrives here with an empty op.Plan. Such a
+			// run takes over the plan if the earlier run died, which means that it ended without reporting a result. It
+			// does not take over the plan if the earlier run reported a failure.
 			continuesLast := op.Plan != "" || !operation.Get(op.Type).IsResumable || HasRunDied(last)
 			unfinished := last.Type == op.Type && last.Phase != v1alpha1.OperationSucceeded
 			if operation.Get(op.Type).Restarts && unfinished && continuesLast {
@@ -105,8 +106,8 @@ func HasRunDied(op *v1alpha1.Operation) bool {
 }
 
 // MarkPostponed adds a prefix to the failure message of a run that could not finish an interrupted operation, because
-// one of the network's Kubernetes clusters was unreachable. HasRunDied recognizes the prefix, so reconcile continues
-// the operation when the cluster responds.
+// one of the network's Kubernetes clusters was unreachable. HasRunDied treats an operation with that prefix as still
+// interrupted, so the periodic reconciliation continues the operation when the cluster responds again.
 func MarkPostponed(message remedy.Advice) remedy.Advice {
 	return remedy.New("%s: %s", v1alpha1.ReasonClusterUnknown, message)
 }
@@ -123,9 +124,11 @@ func archiveLastOperation(n *v1alpha1.ValidatorNetwork, now time.Time, failureMe
 	n.Status.History = truncateHistory(slices.Insert(n.Status.History, 0, last))
 }
 
-// truncateHistory truncates a history to maxHistory entries. Reconcile bases its decisions on the runs that changed
-// something. But it can also repeat a refused request indefinitely, which would push those runs out of the history. The
-// function therefore first drops repeated refusals from the older half, and only then the oldest entries.
+// truncateHistory truncates a history to maxHistory entries. It first drops repeated refusals from the older half of
+// the history, and only then the oldest entries.
+//
+// The periodic reconciliation can repeat a refused request indefinitely, and each attempt adds an entry. Those entries
+// would soon push out the runs that have changed something, which the reconciliation needs for its decisions.
 func truncateHistory(history []v1alpha1.Operation) []v1alpha1.Operation {
 	for i := len(history) - 1; i >= maxHistory/2 && len(history) > maxHistory; i-- {
 		if repeatsRefusal(history[i-1], history[i]) {
@@ -345,7 +348,7 @@ func RecordRemoteSigners(n *v1alpha1.ValidatorNetwork, remote map[int]bool) (cha
 	return changed
 }
 
-// MarkKeyMovedOut records that a validator's key was handed over to another network.
+// MarkKeyMovedOut records that a validator's key was handed over to another ValidatorNetwork.
 func MarkKeyMovedOut(n *v1alpha1.ValidatorNetwork, ordinal int) {
 	entry := EnsureRosterEntry(n, ordinal)
 	entry.State, entry.Signing, entry.Tx = v1alpha1.BondState(chain.Moved), false, ""

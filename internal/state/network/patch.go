@@ -20,9 +20,10 @@ import (
 func (s *Store) sendPatch(ctx context.Context, target *replica, patch []byte, subresources ...string) error {
 	options := metav1.PatchOptions{FieldManager: fieldManager}
 	if target.nextStamp != "" && len(subresources) == 0 {
-		// target.nextStamp is set only if the spec is replicated to several clusters. If an older CRD silently pruned a
-		// field here, the difference would later look like a user's edit. Strict validation makes the patch fail
-		// instead.
+		// target.nextStamp is set only if the spec is replicated to several clusters. An older CRD in this cluster
+		// could silently prune a field. The stored spec would then differ from the stamp, the annotation that records
+		// what Rollcall has written, and the next read would mistake that difference for a user's edit. Strict
+		// validation makes the patch fail instead.
 		options.FieldValidation = metav1.FieldValidationStrict
 	}
 	object, err := s.patchWithRetry(ctx, target, patch, options, subresources...)
@@ -63,9 +64,11 @@ func (s *Store) patchWithRetry(
 	return object, err
 }
 
-// isResultOfPatch reports whether current is exactly the result of applying patch to before, with no other change. If
-// another client has also changed the object, the conflict must be reported. Otherwise the next write would use the
-// current resourceVersion, and overwrite an edit that its caller has not seen.
+// isResultOfPatch reports whether current is exactly the result of applying patch to before, with no other change.
+//
+// The comparison must be exact. Suppose that the patch was applied, and a user then edited the object. If that counted
+// as success, the caller would continue with the object's new resourceVersion without having seen the edit. Its next
+// write would cause no conflict, and would overwrite the edit.
 func isResultOfPatch(current, before document, patch []byte) bool {
 	var changes document
 	if utiljson.Unmarshal(patch, &changes) != nil {

@@ -24,9 +24,10 @@ func recordPlacement(entry *v1alpha1.RosterEntry, observed *census.Census, valid
 }
 
 // clusterToRecord returns the cluster to store for a validator: the cluster in which its pod was first seen. The stored
-// cluster takes precedence over the spec. It is cleared, so that the spec applies again, only if the validator has no
-// stake, its pod is known to be gone, and it has neither an unfinished pod restart (Transition) nor a pending
-// transaction (InFlight).
+// cluster takes precedence over the spec. It is cleared, so that the spec applies again, only if all of these hold:
+//   - The validator has no stake.
+//   - Its pod is known to be gone.
+//   - It has neither an unfinished pod restart (Transition) nor a pending transaction (InFlight).
 func clusterToRecord(entry *v1alpha1.RosterEntry, observed *census.Census, validator census.Validator) string {
 	if !observed.NodeStates.Layout.IsMultiCluster() {
 		return ""

@@ -15,7 +15,8 @@ import (
 
 // This file keeps the Reconciling and Stalled conditions accurate while no operation is running. GitOps tools show
 // these conditions as the result of a commit. A rollout is the deployment of a changed pod template, which Rollcall
-// carries out as a rolling restart (the operation "roll").
+// carries out as a rolling restart (the operation "roll"). "Reconcile" is Rollcall's periodic check, which starts such
+// operations automatically.
 
 // RolloutState describes what will happen to pod templates that are not deployed yet.
 type RolloutState int
@@ -59,8 +60,8 @@ func SetRolloutConditions(n *v1alpha1.ValidatorNetwork, progress RolloutProgress
 	if !pending && progress.OtherWork != "" && n.Spec.Drift.Templates != "" {
 		pending, message = true, remedy.Text(progress.OtherWork)
 	}
-	// kstatus, the library with which GitOps tools judge a resource's health, evaluates Reconciling before Stalled, so
-	// a true Reconciling would hide the failure.
+	// Keep Reconciling false while Stalled is true. GitOps tools judge a resource's health with the library kstatus,
+	// which reads Reconciling first. If both were true, the tools would show progress instead of the failure.
 	pending = pending && !meta.IsStatusConditionTrue(n.Status.Conditions, v1alpha1.ConditionStalled)
 	return setConditionForReason(n, v1alpha1.ConditionReconciling, pending, v1alpha1.ReasonRolloutPending, message) || stalledChanged || failureSuperseded
 }
@@ -90,9 +91,10 @@ func setConditionForReason(n *v1alpha1.ValidatorNetwork, conditionType string, i
 	return true
 }
 
-// RestoreStalledCondition sets Stalled again after an automatic repair that has succeeded, but has not solved an
-// earlier failure. Call it after CompleteOperation, which clears Stalled. The earlier failure counts as unsolved if the
-// validator that caused it still does not sign, and the network has not been ready since the failure.
+// RestoreStalledCondition sets Stalled again if an automatic repair has succeeded without solving an earlier failure.
+// For example, an operation fails because validator-2 does not sign, and a later repair fixes only validator-4. Call it
+// after CompleteOperation, which clears Stalled. The earlier failure counts as unsolved if the validator that caused it
+// still does not sign, and the network has not been ready since the failure.
 func RestoreStalledCondition(n *v1alpha1.ValidatorNetwork) {
 	ready := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionReady)
 	i := slices.IndexFunc(n.Status.History, func(op v1alpha1.Operation) bool { return op.Phase == v1alpha1.OperationFailed })

@@ -18,8 +18,8 @@ import (
 
 // ReinstateEdit returns the spec edit that makes the named validators staked members of the network again, and changes
 // no other validator. For validators that are already members it returns the current values, so the command is
-// idempotent. order maps names to ordinals (indexes), and must come from the network's workloads, and not only from its
-// spec.
+// idempotent. layout maps names to ordinals (indexes), and must come from the network's workloads, and not only from
+// its spec.
 func ReinstateEdit(n *v1alpha1.ValidatorNetwork, layout roster.Layout, names []string) (MembershipEdit, error) {
 	if _, err := layout.WithRetired(names); err != nil { // rejects unknown names
 		return MembershipEdit{}, err

@@ -155,8 +155,9 @@ func (s *Store) write(ctx context.Context, current *mergedNetwork, changed *v1al
 // writeReplica updates the spec and then the status of one cluster's copy, and creates the copy if it is missing. Each
 // patch requires the resourceVersion that the previous patch returned, so no other write can come between them.
 //
-// readGeneration is the metadata.generation that the caller has read. An observedGeneration with that value means that
-// the spec has been observed. To keep that meaning, it is replaced with the copy's generation after the spec patch.
+// readGeneration is the metadata.generation that the caller has read. An observedGeneration in desired that has this
+// value means that the status reflects the spec. But patching the spec raises the generation, for example from 7 to 8,
+// and an observedGeneration of 7 would then look outdated. The method therefore writes 8 in its place.
 func (s *Store) writeReplica(ctx context.Context, target *replica, desired, spec document, readGeneration int64) error {
 	if target.stored == nil {
 		object := &unstructured.Unstructured{Object: document{"apiVersion": desired["apiVersion"], "kind": desired["kind"], "spec": spec}}
@@ -203,9 +204,9 @@ func (s *Store) patchSpec(ctx context.Context, target *replica, targetSpec docum
 	return s.patch(ctx, target, patch)
 }
 
-// releaseCountOwnership removes Rollcall and manual editors as field managers of spec.validators. It is called once
-// that field equals the accepted validator count. Otherwise a server-side apply of a manifest would conflict with those
-// managers.
+// releaseCountOwnership removes Rollcall and manual editors as field managers of spec.validators. While they manage the
+// field, a server-side apply of a manifest with another value fails with a conflict. The method is called once the
+// field equals the validator count that a run has accepted.
 func (s *Store) releaseCountOwnership(ctx context.Context, target *replica) error {
 	fields, changed := fieldmanager.ReleaseField(target.network.ManagedFields, "spec", "validators")
 	if !changed {

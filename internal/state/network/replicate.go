@@ -120,10 +120,12 @@ func (s *Store) replicate(ctx context.Context, current *mergedNetwork, desired d
 		}
 		specs[c.cluster] = withCount(objectField(desired, "spec"), "validators", current.validatorsFor(&c, desired))
 		c.nextStamp = string(stamp)
-		// If a user has edited this copy, write to it before the others, and give up on a conflict. A conflict means
-		// that the user has edited it a second time. If the other copies got the new stamp anyway, their version would
-		// be higher, and the next merge would discard the second edit as outdated. The source of the count is written
-		// first in the same way if no copy has a stamp yet.
+		// If a user has edited this copy, write to it before the others, and give up on a conflict. Suppose that the
+		// user edits the copy a second time right now, so that the write to it conflicts. If the other copies were
+		// written anyway, they would have the first edit with a higher version than this copy has. The next merge would
+		// prefer that version, and discard the second edit.
+		//
+		// If no copy has a stamp yet, the copy that provides spec.validators is written first in the same way.
 		if current.hasEdit(&c) || current.stampRevision == 0 && c.cluster == current.countSource.cluster {
 			if err := s.patchSpec(ctx, &c, specs[c.cluster]); apierrors.IsConflict(err) {
 				return nil, err
@@ -217,8 +219,9 @@ func (s *Store) reportDiscarded(ctx context.Context, current *mergedNetwork, clu
 }
 
 // withoutIgnoredCount replaces spec.wanted with the accepted count if the field was set by applying a manifest.
-// Rollcall ignores such a value, and recognizes it by its field manager. In the other copies the field manager would be
-// Rollcall, so a replicated value would take effect there.
+// Manifests must use spec.validators, so Rollcall ignores a spec.wanted whose field manager is a tool that applies
+// manifests. If Rollcall copied that value to the other clusters, it would become the value's field manager there, and
+// the value would no longer be ignored.
 func (r *mergedNetwork) withoutIgnoredCount(desired document) document {
 	spec := objectField(desired, "spec")
 	if spec["wanted"] != int64(r.network.Spec.Wanted) || ResolveDesiredCount(r.network, CountInputs{}).IgnoredManager == "" {
@@ -235,9 +238,11 @@ func (r *mergedNetwork) acceptedCount(desired document) int64 {
 	return cmp.Or(count, int64(r.network.Status.Wanted))
 }
 
-// validatorsFor returns the spec.validators to write to one copy. Whether that field counts as a request to scale
-// depends on its field manager, and a replicated value would have Rollcall as its manager. A value that a user has set
-// therefore stays in the user's cluster until a run accepts it.
+// validatorsFor returns the spec.validators to write to one copy.
+//
+// Rollcall decides by the field manager whether a value of spec.validators is a request to scale. A value that Rollcall
+// copies to another cluster has Rollcall as its manager there, so its real origin is lost. A value that a user or a
+// manifest has set therefore stays in its own cluster until a run accepts it.
 func (r *mergedNetwork) validatorsFor(target *replica, desired document) int64 {
 	count, _ := objectField(desired, "spec")["validators"].(int64)
 	token, _ := objectField(desired, "spec")["token"].(int64)
@@ -255,7 +260,9 @@ func (r *mergedNetwork) validatorsFor(target *replica, desired document) int64 {
 		count = cmp.Or(accepted, count)
 	}
 	if limits := r.network.Spec.Safety; count < int64(limits.MinValidators) || count > int64(limits.MaxValidators) {
-		return 0 // omit the field, or the API server would reject the new safety limits
+		// The API server rejects a spec whose count is outside of spec.safety's limits. Omit the count, so that changed
+		// limits can still be written to this copy.
+		return 0
 	}
 	return count
 }

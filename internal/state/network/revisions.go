@@ -45,9 +45,10 @@ func recordProvenRevision(n *v1alpha1.ValidatorNetwork, nodeName, previous, revi
 	}
 }
 
-// savePreviousRevision is called before next replaces a node's current transition. If the current transition goes from
-// revision A to B, and next starts from B, the status would lose its only record of A. The function therefore saves A
-// as the node's proven revision, unless the node already has a proven revision.
+// savePreviousRevision is called before next replaces a node's current transition. Suppose that the current transition
+// goes from revision A to B, and next goes from B to C. Once the current transition is replaced, the status might no
+// longer show that the node worked with A. The function therefore saves A in status.provenRevisions, unless that map
+// already has an entry for the node.
 func savePreviousRevision(n *v1alpha1.ValidatorNetwork, ordinal int, next *v1alpha1.Transition) {
 	current := TransitionOf(n, ordinal)
 	if !transition.TestsNewRevision(current) || next == nil || next.FromRevision != current.ToRevision {
@@ -57,8 +58,9 @@ func savePreviousRevision(n *v1alpha1.ValidatorNetwork, ordinal int, next *v1alp
 		const noPrevious, migrated = "", false
 		recordProvenRevision(n, name, noPrevious, current.FromRevision, migrated)
 	}
-	// An upgrade or a recovery of a halted chain takes over, so the current transition is never completed. Record now
-	// that its old revision must not run again.
+	// Normally, completing a transition that might migrate the database marks its old revision as superseded. If next
+	// is an upgrade or the recovery of a halted chain, the current transition is never completed. So mark the old
+	// revision now.
 	if MightMigrateData(current) && transition.TraitsOf(next).RestartsAtHalt {
 		n.Status.SupersededRevisions = withNewest(n.Status.SupersededRevisions, current.FromRevision)
 	}
@@ -84,8 +86,8 @@ func observeRevisions(n *v1alpha1.ValidatorNetwork, observed *census.Census) {
 }
 
 // isNodeWorking reports whether a chain node works with its current pod. A validator in the consensus set must have
-// signed a block from that pod. Any other node, or a node that shares its remote signer with other nodes, only needs to
-// be synced.
+// signed a block from that pod. A node only needs to be synced if it is outside the consensus set, or if it shares its
+// remote signer with other nodes.
 func isNodeWorking(observed *census.Census, node census.Validator) bool {
 	if !workload.IsReady(node.Pod) {
 		return false

@@ -11,15 +11,15 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// NeedsScaleDown reports whether reaching the desired validator count requires a scale-down. order maps the validators'
-// names to their indexes (ordinals). sharedSet is the StatefulSet of all validators, or nil if each validator has its
-// own workload.
+// NeedsScaleDown reports whether reaching the desired validator count requires a scale-down. layout maps the
+// validators' names to their indexes (ordinals). sharedSet is the StatefulSet of all validators, or nil if each
+// validator has its own workload.
 func NeedsScaleDown(n *v1alpha1.ValidatorNetwork, layout roster.Layout, sharedSet *appsv1.StatefulSet, desired int) bool {
 	tooManyBonded := desired < int(n.Status.Bonded)
 	if sharedSet == nil {
-		// Count the validators that have a stake, or whose key has moved to another network, unless they are retired
-		// (removed by name). A validator outside the consensus set, such as a jailed validator, counts until it is
-		// removed.
+		// Count the validators that have a stake, or whose key has moved to another ValidatorNetwork, unless they are
+		// retired (removed by name). A validator outside the consensus set, such as a jailed validator, counts until it
+		// is removed.
 		counted := slices.DeleteFunc(slices.Clone(n.Status.Roster), func(entry v1alpha1.RosterEntry) bool {
 			status := chain.Status(entry.State)
 			return !status.IsStaked() && status != chain.Moved || layout.IsRetired(int(entry.Ordinal))

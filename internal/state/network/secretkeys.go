@@ -10,7 +10,7 @@ import (
 )
 
 // This file reports a key mismatch: the consensus key in a validator's Secret differs from the key that the validator
-// signs with. A new pod would load that key, and would not sign.
+// signs with. A new pod would load the key from the Secret, and would not sign.
 
 // RecordKeyMismatches records the key mismatches in status.roster. observed maps a validator's index (ordinal) to the new
 // value of RosterEntry.KeyMismatch, which is empty if the Secret has the right key. It reports whether the status has
@@ -37,8 +37,8 @@ func SetKeyMismatch(n *v1alpha1.ValidatorNetwork, findings []census.Finding) (ch
 }
 
 // ClearStallForKeyMismatch clears a Stalled condition that a failed run has set, so that SetKeyMismatch can replace it.
-// Call it if key mismatches are the only difference from the desired state. The run's failure is then no longer
-// relevant, and its message would hide the real problem, because it does not mention the Secret.
+// Call it if key mismatches are the only remaining difference from the desired state. The message of the failed run is
+// then outdated. It does not mention the Secret, so it would distract the user from the real problem.
 func ClearStallForKeyMismatch(n *v1alpha1.ValidatorNetwork) {
 	stalled := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionStalled)
 	if stalled != nil && stalled.Status == metav1.ConditionTrue && stalled.Reason != v1alpha1.ReasonKeyMismatch {

@@ -44,9 +44,9 @@ func (v version) compare(other version) int {
 	return cmp.Or(cmp.Compare(v.Token, other.Token), cmp.Compare(v.Revision, other.Revision))
 }
 
-// stampOf returns a copy's stamp. The result is zero if there is no stamp. It is also zero if the annotation was set by
-// applying a manifest, because that manifest was then exported from a cluster, and its stamp says nothing about this
-// copy.
+// stampOf returns a copy's stamp. The result is zero if there is no stamp. It is also zero if the annotation came from
+// a manifest. Only Rollcall creates stamps, so such a manifest must have been exported from a cluster, for example with
+// kubectl get -o yaml. Its stamp describes the exported copy, and not this copy.
 func stampOf(n *v1alpha1.ValidatorNetwork) (s stamp) {
 	writers := fieldmanager.Writers(n.ManagedFields, "metadata", "annotations", stampAnnotation)
 	if !isSetDeliberately(writers) || json.Unmarshal([]byte(n.Annotations[stampAnnotation]), &s) != nil {
@@ -114,9 +114,10 @@ func (r *mergedNetwork) nextStamp(desired document) stamp {
 		if source := r.sectionSources[name]; source != nil {
 			sectionVersion = source.stamp.Sections[name]
 		}
-		// A higher token in the spec means that a run has just accepted a number of validators. That number supersedes
-		// earlier requests in other clusters, so the membership section gets a new version even if the number is the
-		// same.
+		// A run (one execution of an operation) raises spec.token when it accepts a desired number of validators.
+		// Another cluster's copy might still have an earlier request for a different number, and the accepted number
+		// must win against that request in the next merge. So the membership section gets a new version, even if its
+		// content is unchanged.
 		acceptsPlan := name == membershipSection && specToken > r.network.Spec.Token
 		if acceptsPlan || sectionVersion.Revision == 0 || sectionVersion.Digest != sections[name].digest {
 			sectionVersion = version{

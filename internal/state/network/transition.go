@@ -11,10 +11,14 @@ import (
 )
 
 // This file stores transitions. A transition is the record of a pod restart in progress, kept in the status so that a
-// later run can finish the restart. Where it is stored depends on the kind of chain node. A validator's transition is
-// in its entry of status.roster. The transition of a redundant node (an additional node that shares a validator's
-// remote signer) is in the FurtherNodes of that validator's entry. The transition of a follower (a non-validator node,
-// such as a sentry) is in status.followers. An ordinal is a chain node's index in the network.
+// later run can finish the restart. An ordinal is a chain node's index in the network. Where a transition is stored
+// depends on the kind of chain node:
+//   - For a validator, in its entry of status.roster.
+//   - For a redundant node (an additional node that shares a validator's remote signer), in the field FurtherNodes of
+//     that validator's entry.
+//   - For a follower (a non-validator node, such as a sentry), in status.followers.
+//
+// Redundant nodes and followers together are called auxiliary nodes.
 
 // TransitionOf returns a copy of a chain node's transition; nil if there is none.
 func TransitionOf(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.Transition {
@@ -101,8 +105,8 @@ func CompleteTransition(n *v1alpha1.ValidatorNetwork, workloads *workload.NodeSt
 	if t == nil {
 		return
 	}
-	// A transition can complete without a ready pod, because a node whose key has moved to another network might be
-	// unable to start. Only a ready pod shows that its revision works.
+	// A transition can complete without a ready pod, because a node whose key has moved to another ValidatorNetwork
+	// might be unable to start. Only a ready pod shows that its revision works.
 	if state, name := workloads.ByOrdinal[ordinal], workloads.Layout.Name(ordinal); workload.IsReady(state.Pod) {
 		previous := cmp.Or(n.Status.ProvenRevisions[name], t.FromRevision)
 		if MightMigrateData(t) {

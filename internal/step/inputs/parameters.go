@@ -41,9 +41,10 @@ func operationOfTemplate(template string) (operation.Operation, bool) {
 	return operation.Find(template)
 }
 
-// knownParameters returns the parameters of the Workflow's template. The result includes every parameter that package
-// operation defines, because Rollcall's own clients submit them even if the installed template is older or patched. It
-// also includes any other parameter that the installed template declares and reads.
+// knownParameters returns the parameters of the Workflow's template. These are:
+//   - Every parameter that package operation defines for the operation. Rollcall's own clients submit them all, even if
+//     the installed WorkflowTemplate is older or patched, and lacks some.
+//   - Any other parameter that the installed WorkflowTemplate declares and reads.
 func (w *workflow) knownParameters() (names []string) {
 	if op, found := operationOfTemplate(w.templateName()); found {
 		for _, p := range op.Parameters() {

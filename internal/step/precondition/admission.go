@@ -32,7 +32,7 @@ const (
 	Rollback          Purpose = "rollback"   // the return to the previous revision
 	Reconnect         Purpose = "redial"     // the restart of a node that is cut off, stuck, or waits for its signer
 	KeyChange         Purpose = "key change" // a key rotation, or a move of the key to another signer
-	Move              Purpose = "move"       // the move of a validator to another cluster or network
+	Move              Purpose = "move"       // the move of a validator to another cluster or ValidatorNetwork
 	Resync            Purpose = "resync"     // the replacement of the chain data
 	Upgrade           Purpose = "upgrade"    // the switch to the new binary at the upgrade height, or back to the old binary before that height
 	Recovery          Purpose = "recovery"   // the restart of a halted chain
@@ -62,8 +62,8 @@ type Subject struct {
 	Ordinal int // the node's index in the network
 	Purpose Purpose
 	Action  Action
-	// NodeStates are the workloads and pods of the chain nodes, and Revision is the pod template revision of the next pod.
-	// The action Replace needs both. A scale-up sets only Units.
+	// NodeStates are the workloads and pods of the chain nodes, and Revision is the pod template revision of the next
+	// pod. The action Replace needs both. A scale-up sets only NodeStates.
 	NodeStates *workload.NodeStates
 	Revision   string
 	// PlannedTransition is the transition (the status record of a restart in progress) that the run would write. If it is nil,
@@ -83,8 +83,9 @@ type Plan struct {
 	Restart restartcheck.Restart
 	// NextUpgrade is the chain's next upgrade; zero if there is none.
 	NextUpgrade chain.Upgrade
-	// RevisionChecked is true if the operation has checked the revision by rules of its own. An example is a resync
-	// whose new data is from after a chain upgrade.
+	// RevisionChecked is true if the operation has checked the pod template revision by rules of its own, so that the
+	// general check is skipped. An example is a resync (a replacement of the node's chain data) that takes the node
+	// past a chain upgrade.
 	RevisionChecked bool
 }
 

@@ -17,8 +17,9 @@ import (
 // This file lists the checks that precede the stop or start of a chain node's pod. Each check has waivers: the purposes
 // of a stop or start that skip it, each with the reason why that is safe. The reasons are documentation for the reader.
 // A transition is the status record of a pod restart in progress, and a census is a snapshot of the pods and the chain.
-// The roster is status.roster, the recorded state of each validator. A follower is a non-validator node. When a key
-// moves, the source is the node that gives it up, and it is fenced by preventing it from starting with that key again.
+// The roster is status.roster, the recorded state of each validator. A follower is a non-validator node. A spare node
+// is a node that runs without a stake. When a key moves, the source is the node that gives it up. To fence the source
+// is to prevent it from starting with that key again.
 
 // Reasons that several waivers share.
 const (
@@ -110,8 +111,9 @@ func checkFollowerIdentity(_ context.Context, subject Subject) error {
 func checkIntendedKey(ctx context.Context, subject Subject) error {
 	s := subject.Session
 	switch subject.Purpose {
-	// An error here stops the whole upgrade, so this case checks only the problems that justify that. Any other key
-	// problem is found right before this node's pod is replaced, and then does not delay the other nodes.
+	// This check runs during planning, where an error stops the upgrade of all nodes. So this case checks only for the
+	// key problems that are serious enough for that. Any other key problem is found later, right before this node's pod
+	// is replaced, and delays only this node.
 	case Upgrade:
 		if s.Layout.SharesSigner(subject.Ordinal) {
 			if err := CheckNoSecondSigner(ctx, s, subject.Ordinal); err != nil {
@@ -152,8 +154,9 @@ func checkKeyNotInUseElsewhere(ctx context.Context, subject Subject) error {
 	return CheckNoSecondSigner(ctx, s, subject.Ordinal)
 }
 
-// transitionAcceptsKey reports whether a transition has recorded the private key with this address for the next pod. It
-// is false in the network that a key is being moved out of (a handover), because that network gives the key away.
+// transitionAcceptsKey reports whether a transition has recorded the private key with this address for the next pod. If
+// the transition moves the key to another ValidatorNetwork (a handover), the result is true only in the destination,
+// because the source must no longer use the key.
 func transitionAcceptsKey(record *v1alpha1.Transition, address string) bool {
 	return record != nil && record.ToKey == address && !record.RemoteSigner && (record.Kind != v1alpha1.TransitionHandover || record.Side == plan.SideIn)
 }
@@ -164,8 +167,8 @@ func checkKeyUsable(ctx context.Context, subject Subject) error {
 }
 
 // checkKeyMounted returns an error if the next pod would not mount the validator's key. Planning has already made this
-// check, but the pod template might have changed since. The check is skipped if the subject has no workloads (Units),
-// because such a start resumes a node that the same operation has stopped or moved.
+// check, but the pod template might have changed since. The check is skipped if subject.NodeStates is nil. A caller
+// omits that field when it starts a node that the same operation has stopped or moved earlier.
 func checkKeyMounted(ctx context.Context, subject Subject) error {
 	if subject.NodeStates == nil {
 		return nil

@@ -20,9 +20,10 @@ import (
 // expects. A census is a snapshot of the pods and the chain, and status.roster is the recorded state of each validator.
 // An ordinal is a validator's index in the network.
 
-// CheckAndRecordKey checks the key that a validator's next pod would load from its Secret, and stores it in restart,
-// the status record of the pod restart. It returns an error if a staked validator's Secret differs from status.roster.
-// That happens when a user has prepared the Secret for a key rotation, or for a move to another signer.
+// CheckAndRecordKey checks the key that a validator's next pod would load from its Secret, and stores the key's address
+// in the argument restart, which is the status record of the pod restart. It returns an error if a staked validator's
+// Secret differs from status.roster. That happens when a user has prepared the Secret for a key rotation, or for a move
+// to another signer.
 func CheckAndRecordKey(ctx context.Context, s *step.Session, observed *census.Census, validator census.Validator, restart *v1alpha1.Transition) error {
 	entry := network.RosterEntryOf(s.Network, validator.Ordinal)
 	// Without a recorded key there is nothing to compare. Tests can disable this safety check by the name "restart-key".
@@ -45,7 +46,9 @@ func CheckAndRecordKey(ctx context.Context, s *step.Session, observed *census.Ce
 		return keyMismatchError(observed.DisplayName(validator.Ordinal), address, validator.Identity.Address).
 			WithAdvice("%s", restoreKeyAdvice(observed, remedy.New("%s, or rotate it: %s", remedy.RestoreKey.WithText("restore the key"), remedy.Rotate(name))))
 	case publicKeyOnly == entry.RemoteSigner, !validator.IsStaked(), publicKeyOnly && validator.SetEntry == nil:
-		// The kind of signer is unchanged, or its change cannot affect consensus.
+		// Accept the Secret. Either the validator keeps its kind of signer (local key or remote signer), or the change
+		// cannot affect consensus: the validator has no stake, or it switches to a remote signer while it is outside
+		// the consensus set.
 	case publicKeyOnly:
 		return fault.New(fault.Refused, "the Secret of %s holds only the public key, so its next pod would not sign", observed.DisplayName(validator.Ordinal)).
 			WithAdvice("%s", restoreKeyAdvice(observed, remedy.New("%s, or finish the move: %s",

@@ -29,9 +29,11 @@ func checkRevision(ctx context.Context, subject Subject) error {
 }
 
 // checkRevisionNotBeforeUpgrade returns an error if a pod template would bring back an image from before the last chain
-// upgrade, as when an old manifest is applied again. The template counts as outdated if it changes the image, and its
-// revision was created before the revision that the upgrade replaced. Comparing image names would not be enough,
-// because status.upgrades lists only the images that were in use at the upgrade height, and not older images.
+// upgrade, as when an old manifest is applied again. The pod template counts as outdated if it changes the image, and
+// its revision was created before the revision that the upgrade replaced.
+//
+// Comparing image names would not be enough. Suppose that the nodes ran v1.0, then v1.1, and the upgrade replaced v1.1
+// with v2. status.upgrades lists only v1.1 as the previous image, so a manifest with v1.0 would pass.
 func checkRevisionNotBeforeUpgrade(ctx context.Context, s *step.Session, workloads *workload.NodeStates, ordinal int, revision string) error {
 	state, upgrades := workloads.ByOrdinal[ordinal], s.Network.Status.Upgrades
 	deploysTemplate := state.IsOutdated && revision == state.TemplateRevision

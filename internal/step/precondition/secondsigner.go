@@ -16,8 +16,8 @@ import (
 )
 
 // CheckNoSecondSigner returns a fault.Refused if a validator's Secret holds a private key with which a remote signer or
-// another network might sign, so that a new pod could double-sign. It returns a fault.Transient if that is unknown.
-// ordinal is the validator's index in the network.
+// another ValidatorNetwork on the same chain might sign, so that a new pod could double-sign. It returns a
+// fault.Transient if that is unknown. ordinal is the validator's index in the network.
 func CheckNoSecondSigner(ctx context.Context, s *step.Session, ordinal int) error {
 	if err := checkNoLocalKeyCopy(ctx, s, ordinal); err != nil {
 		return err
@@ -26,9 +26,10 @@ func CheckNoSecondSigner(ctx context.Context, s *step.Session, ordinal int) erro
 	if entry == nil || entry.Transition != nil && entry.Transition.Kind == v1alpha1.TransitionRotate {
 		return nil
 	}
-	// A validator whose key is being moved in from another network (a handover) runs with a temporary key until the
-	// move is complete. Its status entry has the address of that temporary key, so any other key in the Secret might
-	// still be signing in the other network. Tests can disable this safety check by the name "arriving-key".
+	// A handover moves a key here from another ValidatorNetwork. Until the handover is complete, the validator runs
+	// with a temporary key, and status.roster has that key's address. If the Secret holds a different key, a user has
+	// probably put the real key there too early, while the other ValidatorNetwork might still sign with it. Tests can
+	// disable this safety check by the name "arriving-key".
 	isMovingIn := plan.IsAwaitingKey(s.Network, int(entry.Ordinal)) && !guardswitch.DisabledByTest("arriving-key")
 	if !isMovingIn && !entry.RemoteSigner {
 		return nil
@@ -40,7 +41,9 @@ func CheckNoSecondSigner(ctx context.Context, s *step.Session, ordinal int) erro
 	if err != nil || keysByOrdinal[ordinal].HasRemoteSigner {
 		return nil //nolint:nilerr // a missing or unreadable Secret passes; see docs/development/spec/unanswered-checks.md
 	}
-	switch isRecordedKey, displayName := keys.Address(keysByOrdinal[ordinal].Consensus) == entry.Address, s.Layout.DisplayName(ordinal); {
+	isRecordedKey := keys.Address(keysByOrdinal[ordinal].Consensus) == entry.Address
+	displayName := s.Layout.DisplayName(ordinal)
+	switch {
 	case isMovingIn && !isRecordedKey:
 		return fault.New(fault.Refused, "the Secret of %s holds a key that no handover has accepted, so its next pod could double-sign", displayName).
 			WithAdvice("finish the move with %s, or %s and %s",

@@ -35,8 +35,9 @@ func checkNoLocalKeyCopy(ctx context.Context, s *step.Session, ordinal int) erro
 	nextPod := hazard.NodeOf(s.Layout.PodName(ordinal), set, nil).NextPod
 	currentPod, err := s.ClientsOf(ordinal).Kube.CoreV1().Pods(s.Clients.Namespace).Get(ctx, nextPod.Name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
-		// Without a current pod, the controller creates the next pod whatever Rollcall decides. Comparing that pod with
-		// itself skips the checks for a changed template.
+		// localSigningRisk looks for risky differences between the current and the next pod. Refusing such a difference
+		// is pointless if there is no current pod, because the StatefulSet controller then creates the next pod
+		// whatever Rollcall decides. So pass the next pod as both, which leaves only the check of its Secrets.
 		currentPod = nextPod
 	} else if err != nil {
 		return kube.WrapAPIError(err, "get", "pods", s.Clients.Namespace, nextPod.Name)

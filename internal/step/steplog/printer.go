@@ -71,7 +71,8 @@ type Printer struct {
 	caller  remedy.Caller
 	results Results // guarded by mu
 	// deferredFailure is the error line of the step that failed in the current attempt. It is printed only if the run
-	// is retried. Without a retry, the kubectl plugin exits with the same error, which would then appear twice.
+	// is retried. If the run is not retried, the kubectl plugin prints the same error when it exits, and the user
+	// should not see it twice.
 	deferredFailure string
 	// logsRemoved is true once the user has been told that the kubelet removed the logs of the current attempt.
 	logsRemoved bool
@@ -180,8 +181,9 @@ func (p *Printer) printEntry(entry logEntry) {
 	}
 }
 
-// deferFailure postpones the first failure of an attempt until a retry begins. It prints a second failure immediately,
-// because that failure comes from the workflow's exit handler, and the command's final error does not include it.
+// deferFailure holds back the first failure of an attempt; see the field deferredFailure. A second failure in the same
+// attempt comes from the workflow's exit handler. The error with which the kubectl plugin exits does not include that
+// failure, so it is printed immediately.
 func (p *Printer) deferFailure(entry logEntry) {
 	if p.deferredFailure != "" {
 		p.Println(FormatLine(entry.Step, p.terminal.Highlight(slog.LevelError, entry.Message)))

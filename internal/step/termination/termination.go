@@ -17,8 +17,9 @@ import (
 // containers: 9 steps, the container "main" and 2 containers of Argo.
 const maxSize = 1024
 
-// ellipsis ends a text that is cut. The cut removes the advice at the end of Message.Text, so when the
-// WorkflowTemplates see this marker, they append Message.Next to the workflow's result.
+// ellipsis ends a text that is cut. The WorkflowTemplates show Message.Text as the workflow's result, and look for this
+// marker. Message.Text normally ends with the advice for the user, which a cut removes. So if the marker is present,
+// they append the advice from Message.Next.
 const ellipsis = " ..."
 
 // Message is how a step ended.
@@ -67,10 +68,13 @@ func OneLine(text string) string {
 	return strings.Join(lines, "; ")
 }
 
-// Encode returns the message as JSON, and whether all of its text is included. If the message is too long, Encode drops
-// its parts in this order until it fits. First go the Commands that have no command line or do not fit into half of the
-// limit. Next go Outputs, and the fields that repeat Text. Finally it cuts the end of the cause, and then the end of
-// the advice. An ellipsis marks each cut.
+// Encode returns the message as JSON, and whether all of its text is included. If the message is too long, Encode
+// removes parts in this order until it fits, and marks each cut text with an ellipsis:
+//   - the Commands that have no command line, or do not fit into half of the limit;
+//   - Outputs;
+//   - the fields that repeat parts of Text;
+//   - the end of the cause;
+//   - the end of the advice.
 func (m Message) Encode() (encoded []byte, complete bool, err error) {
 	fits := func() bool {
 		encoded, err = json.Marshal(m)

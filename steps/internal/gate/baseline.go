@@ -37,8 +37,9 @@ type Baselines struct {
 // ErrOtherHistory reports that a restarted node's chain has a different block at the recorded height.
 var ErrOtherHistory = errors.New("is on another history of the chain")
 
-// referenceBlockDepth is how far the reference block is below the chain's head. A user might roll back the last block
-// to fix a wrong app hash, and that must not count as a different history.
+// referenceBlockDepth is how far the reference block is below the chain's head. The head itself would be a poor
+// reference. A user might roll back the last block to fix a wrong app hash. That block can then get a different hash,
+// although the chain continues the same history.
 const referenceBlockDepth = 3
 
 // RecordReferenceBlock records the hash of a block shortly below headHeight, unless a block is already recorded. Call
@@ -56,8 +57,8 @@ func (b *Baselines) RecordReferenceBlock(ctx context.Context, endpoint chain.End
 }
 
 // RecordBaseline stores the baseline in restart.Before, unless that is already set or pod is nil. It also keeps a copy
-// of restart in the gate, in case an older CRD prunes the baseline from the status. dataHeight is a height that the
-// node is known to have reached, or 0 if that is unknown.
+// of restart in memory, in the Gate (the object that stops and starts this run's pods), in case an older CRD prunes the
+// baseline from the status. dataHeight is a height that the node is known to have reached, or 0 if that is unknown.
 func (b *Baselines) RecordBaseline(ordinal int, restart *v1alpha1.Transition, pod *corev1.Pod, dataHeight int64) {
 	if restart.Before == nil && pod != nil {
 		before := b.referenceBlock
@@ -129,8 +130,8 @@ func (b *Baselines) CheckSameHistory(ctx context.Context, observed *census.Censu
 	return queryErr
 }
 
-// DescribeMovedTag returns a message if a new pod has the same image name as the old pod, but a different digest.
-// Otherwise it returns "".
+// DescribeMovedTag detects an image tag that was pushed again. It returns a message if a new pod has the same image
+// name as the old pod, but a different digest. Otherwise it returns "".
 func DescribeMovedTag(restart *v1alpha1.Transition, pod *corev1.Pod) string {
 	if restart.Before == nil || workload.NodeContainer(pod).Image != restart.Before.Image ||
 		!workload.DigestsDiffer(restart.Before.ImageID, workload.ImageID(pod)) {
@@ -141,7 +142,8 @@ func DescribeMovedTag(restart *v1alpha1.Transition, pod *corev1.Pod) string {
 }
 
 // OtherHistoryAdvice is the advice for restarted nodes that have started a different history of the chain.
-var OtherHistoryAdvice = remedy.New("stop the restarted nodes, because their keys sign a second history; restore their data and signing state from the volumes or a backup, and check their mounts: %s",
+var OtherHistoryAdvice = remedy.New(
+	"stop the restarted nodes, because their keys sign a second history; restore their data and signing state from the volumes or a backup, and check their mounts: %s",
 	remedy.Doctor())
 
 // AdviceFor returns the advice for an error from the comparison with a baseline; empty for any other error.

@@ -60,8 +60,9 @@ func classifyData(heightBefore int64, logHead string, status *chain.Node, podAge
 	// A node can be a few blocks (census.CommitWindow) below its previous height without having lost its data.
 	case startHeight == 0 || startHeight < heightBefore-census.CommitWindow:
 		return dataLost, startHeight
-	// The height in the log is from before any sync. The current height is evidence only if the node has more blocks
-	// than it could have downloaded since its pod was created.
+	// A height from the log proves that the data was kept, because the node logs it before it syncs any block. The
+	// current height does not: the node might have started empty, and downloaded the blocks again. So the current
+	// height counts only if the node has more blocks than it could have downloaded since its pod was created.
 	case inLog || float64(startHeight-status.Earliest) > maxSyncRate*max(1, podAge.Seconds()):
 		return dataKept, startHeight
 	}
@@ -132,8 +133,9 @@ func (b *Baselines) checkNodeData(ctx context.Context, nodeStates *workload.Node
 	return nil
 }
 
-// replacesOutdatedData reports whether rollcall-node has found the node's data, and has set it aside because a state
-// sync is faster than a replay.
+// replacesOutdatedData reports whether the node has started without its data on purpose. If the data is far behind the
+// chain, rollcall-node sets it aside, because a state sync is faster than replaying the missing blocks. The data has
+// then survived the restart, and is not lost.
 func (b *Baselines) replacesOutdatedData(ctx context.Context, pod *corev1.Pod, heightBefore int64) bool {
 	if !nodepod.UsesWrapper(workload.NodeContainer(pod)) {
 		return false
@@ -159,7 +161,8 @@ func (b *Baselines) reportLoss(ctx context.Context, ordinal int, record v1alpha1
 	err := b.recordStorageStatus(ctx, record, func(n *v1alpha1.ValidatorNetwork) {
 		network.SetTransition(n, ordinal, restart)
 		if !accepted && !transition.CanRollBack(restart) {
-			// Mark the restart as stalled in the same write, because a later check cannot find the loss.
+			// Mark the restart as stalled (in need of a user) in the same write that clears the data height. If this
+			// run died between two writes, the next run would have no height to compare with, and would miss the loss.
 			network.MarkTransitionsStalled(n, []int{ordinal}, remedy.New("%s; %s", loss, advice))
 		}
 	})
