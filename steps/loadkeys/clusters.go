@@ -21,8 +21,9 @@ func checkNoKeyCopies(ctx context.Context, s *step.Session, identities map[int]c
 	if err := checkAgainstRecordedAddresses(s, identities); err != nil {
 		return err
 	}
-	// An upgrade, and a run that only resumes interrupted work, skip the search in the other clusters. Failing them
-	// would not remove a copy, but would leave a validator down or the chain halted.
+	// Two kinds of runs skip the search in the other clusters: an upgrade (WaitsForHeight), and a run that only resumes
+	// interrupted work. Refusing such a run would not remove the duplicate key, but would leave the chain halted or a
+	// validator down.
 	if s.Common.Resume || operation.Get(s.Common.Operation).WaitsForHeight {
 		return nil
 	}

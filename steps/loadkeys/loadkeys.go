@@ -52,7 +52,8 @@ type Config struct{ step.Common }
 var Step = step.New("load-keys", "check that every validator's keys exist and are valid", loadKeys, step.RequiresLockExceptInDryRun)
 
 func loadKeys(ctx context.Context, s *step.Session, _ Config) (step.Result, error) {
-	// A successor is a new validator that reuses the ordinal of a validator whose key has moved to another network.
+	// A validator's key can move to another ValidatorNetwork on the same chain, which frees the validator's ordinal
+	// (its index) in this network. A successor is a new validator that reuses such an ordinal.
 	successors, err := findSuccessors(ctx, s)
 	if err != nil {
 		return step.Result{}, err
@@ -175,10 +176,12 @@ func summarize(loaded map[int]keys.Validator) step.Result {
 	return step.Result{Message: msg, Outputs: map[string]string{"validators": strconv.Itoa(len(loaded))}}
 }
 
-// findSuccessors checks the Secrets of validators whose key has moved to another network. It returns the successors:
-// the desired ordinals whose Secret now belongs to another operator account, and which are therefore new validators. A
-// Secret without a usable key is accepted. It is an error if the moved private key is back in the Secret of a validator
-// that is recorded with a remote signer, unless the key is being moved back.
+// findSuccessors checks the Secrets of validators whose key has moved to another ValidatorNetwork, and returns the
+// successors among them. For each Secret:
+//   - If it belongs to another operator account now, and its ordinal is desired, the ordinal is a successor.
+//   - If it has no usable key, it is ignored.
+//   - If it holds the moved private key again, although the validator is recorded with a remote signer, the next pod
+//     would double-sign. That is an error, unless the key is being moved back to this network.
 func findSuccessors(ctx context.Context, s *step.Session) (successors roster.Ordinals, err error) {
 	for _, ordinal := range census.ValidatorsWithMovedKey(s.Network) {
 		loaded, err := s.KeysOrRecorded(ctx, []int{ordinal})
@@ -226,13 +229,13 @@ func withSuccessorOperator(ctx context.Context, s *step.Session, validatorKeys k
 	return validatorKeys
 }
 
-// runBringsKeyHere reports whether this run moves a validator's key into this network from another network.
+// runBringsKeyHere reports whether this run moves a validator's key into this network from another ValidatorNetwork.
 func runBringsKeyHere(s *step.Session, ordinal int) bool {
 	return s.Common.Arrives() && slices.Contains(s.Common.Names, s.Layout.Name(ordinal))
 }
 
 // readKeys reads the keys of every validator that runs, is desired or has a stake. A validator that has left the set,
-// or whose key has moved to another network, needs no Secret.
+// or whose key has moved to another ValidatorNetwork, needs no Secret.
 func readKeys(ctx context.Context, s *step.Session, workloads *workload.NodeStates, successors roster.Ordinals) (map[int]keys.Validator, error) {
 	toRead := s.DesiredValidators
 	// In a shared StatefulSet, also read the keys of the validators that it runs. Separate workloads are not added,
@@ -241,8 +244,9 @@ func readKeys(ctx context.Context, s *step.Session, workloads *workload.NodeStat
 		toRead = toRead.Union(workloads.ExpectedValidators())
 	}
 	for _, entry := range s.Network.Status.Roster {
-		// If a validator is recorded as unstaked but has voting power, its state was looked up with a wrong operator
-		// key. Its keys are therefore read again.
+		// Skip a validator that is unstaking or unstaked, with one exception. An entry that is unstaked but has voting
+		// power contradicts itself: its state was looked up with a wrong operator key. Read that validator's keys
+		// again.
 		state := chain.Status(entry.State)
 		if state != chain.Unstaking && (state != chain.Unstaked || entry.Power > 0) {
 			toRead = toRead.Union(roster.Ordinals{int(entry.Ordinal)})
@@ -361,9 +365,9 @@ func deriveIdentities(adapter chain.Adapter, layout roster.Layout, loaded map[in
 func isRotated(ctx context.Context, s *step.Session, ordinal int, entry *v1alpha1.RosterEntry, id chain.Identity) (bool, error) {
 	recorded := chain.Identity{Operator: entry.Operator, Address: entry.Address}
 	onChain, err := s.Adapter.Record(ctx, recorded)
-	// If the chain is far below the height in the status, it may have been reset to a new genesis. But if the queried
-	// chain node still shows the validator as staked with the recorded key, that node may only be lagging, so no reset
-	// is reported.
+	// The queried chain node may report a height far below the height in the status. Either the chain was reset to a
+	// new genesis, or the node only lags. If the node still shows the validator as staked with the recorded key, assume
+	// that it lags. Otherwise report a reset.
 	unchanged := onChain.Status.IsEligible() && onChain.Address == entry.Address
 	farBehind := onChain.Height > 0 && s.Network.Status.Height > onChain.Height+census.MaxRecordedHeightLead
 	switch {

@@ -29,13 +29,13 @@ func findOperators(ctx context.Context, s *step.Session, loaded map[int]keys.Val
 	for _, ordinal := range slices.Sorted(maps.Keys(loaded)) {
 		validatorKeys, entry := loaded[ordinal], network.RosterEntryOf(s.Network, ordinal)
 		// The chain need not be queried if the operator address is recorded and the validator sends no transaction. The
-		// validator may have been jailed since its state was recorded, so it must also need no transaction if it is
-		// jailed.
+		// recorded state may be outdated, because the chain can jail a validator at any time. So ask sendsTransaction
+		// twice: for the recorded state, and for the state Jailed.
 		addressRecorded := validatorKeys.OperatorAddress != "" && entry != nil && entry.State != "Unknown"
 		needsNoQuery := addressRecorded && !sendsTransaction(s, ordinal, chain.Status(entry.State)) && !sendsTransaction(s, ordinal, chain.Jailed)
-		// Also skip a validator whose identity came from status.roster because its Secret could not be read. Such a
-		// validator can then be replaced even if its operator key was lost with a Kubernetes cluster; only the unstake
-		// step needs that key.
+		// Also skip a validator whose Secret could not be read, so that its identity came from status.roster. Suppose
+		// that a Kubernetes cluster is lost, and the validator's operator key with it. If this step demanded the key,
+		// the user could not even stake a replacement. Only the later unstake step needs the key.
 		if len(validatorKeys.Operator) > 0 || needsNoQuery || validatorKeys.Source == census.KeySourceRoster {
 			continue
 		}
@@ -84,7 +84,9 @@ func sendsTransaction(s *step.Session, ordinal int, status chain.Status) bool {
 		return (op.Stakes && joins) || (op.Unstakes && leaves)
 	case op.RegistersKey:
 		return namedByUser && status.IsEligible()
-	case op.Unjails && !op.Restarts: // an operation that also restarts the pod is useful without the unjail, so it does not require the key
+	// An operation that restarts the pod and then unjails, such as a resync, is useful even without the unjail. It must
+	// not be refused for a missing operator key, so it does not count here.
+	case op.Unjails && !op.Restarts:
 		return namedByUser && status == chain.Jailed
 	}
 	return false

@@ -25,8 +25,9 @@ import (
 // signerKindsToRecord returns, by ordinal, whether the validator uses a remote signer according to its Secret. It omits
 // the validators whose recorded signer must not change.
 //
-// For a staked validator, only the handover operation changes the recorded signer. The Secret is no proof in that case:
-// the user may already have removed the private key from it while the pod still signs with that key.
+// For a staked validator, only the handover operation, which moves a key to another signer, changes the recorded
+// signer. The Secret alone is no proof: the user may already have removed the private key from the Secret, while the
+// running pod still signs with that key.
 func signerKindsToRecord(
 	ctx context.Context, s *step.Session, workloads *workload.NodeStates, loaded map[int]keys.Validator, successors roster.Ordinals,
 ) map[int]bool {
@@ -55,8 +56,12 @@ func signerKindsToRecord(
 	return usesRemoteSigner
 }
 
-// hasUnrecordedSigner reports whether a validator signs without a key in its pod, on a network that has had only rolls and
-// upgrades. Reconcile runs those two operations without this step, so none of them may have recorded the signers.
+// hasUnrecordedSigner reports whether a validator uses a remote signer that status.roster has never recorded.
+//
+// Only the load-keys step records the signers at first. But the reconcile step runs rolling restarts and upgrades (the
+// operations with IsResumable) without load-keys. So if only those operations have succeeded on a network, the signers
+// may still be unrecorded. On such a network, a validator that signs without a key in its pod must have a remote
+// signer.
 func hasUnrecordedSigner(ctx context.Context, s *step.Session, entry v1alpha1.RosterEntry, pod *corev1.Pod) bool {
 	hasRecordedSigners := func(op v1alpha1.Operation) bool {
 		return op.Phase == v1alpha1.OperationSucceeded && !operation.Get(op.Type).IsResumable
@@ -67,8 +72,9 @@ func hasUnrecordedSigner(ctx context.Context, s *step.Session, entry v1alpha1.Ro
 	return entry.Signing && workload.IsReady(pod) && !podMayHoldKey(ctx, s, int(entry.Ordinal), pod)
 }
 
-// isFirstRun reports whether no run (execution of an operation) has succeeded on the network or had its plan accepted.
-// In that case status.roster was written by the reconcile step, which does not record the signers.
+// isFirstRun reports whether this is the network's first run (execution of an operation): no earlier run has succeeded,
+// and none has had its plan accepted. In that case status.roster was written by the reconcile step, which does not
+// record the signers.
 func isFirstRun(vnet *v1alpha1.ValidatorNetwork) bool {
 	return !roster.HasSetValidatorCount(vnet) &&
 		!slices.ContainsFunc(network.OperationsNewestFirst(vnet), func(op v1alpha1.Operation) bool { return op.Phase == v1alpha1.OperationSucceeded })
@@ -77,9 +83,10 @@ func isFirstRun(vnet *v1alpha1.ValidatorNetwork) bool {
 // podMayHoldKey reports whether a pod may still use the private key that its Secret no longer has. It is meant for a
 // network whose signers may not be recorded yet.
 //
-// If the pod has logged whether it has loaded a private key, that log decides. Otherwise the Secret is trusted the
-// first time that any run checks the keys. After that, the pod is assumed to hold the key unless it is configured for a
-// remote signer.
+// The first of these rules that applies decides:
+//   - If the pod has logged whether it has loaded a private key, the log is trusted.
+//   - If no earlier run has checked the keys, the Secret is trusted, and the result is false.
+//   - The pod is assumed to hold the key, unless it is configured for a remote signer.
 func podMayHoldKey(ctx context.Context, s *step.Session, ordinal int, pod *corev1.Pod) bool {
 	if pod == nil || s.Layout.SharesSigner(ordinal) {
 		return false

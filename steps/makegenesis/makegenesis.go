@@ -159,9 +159,9 @@ func (m genesisMaker) startValidators(ctx context.Context, layout roster.Layout,
 
 // startStatefulSet scales the StatefulSet that contains the ordinal to replicas, unless it was started before.
 //
-// The function first scales to zero, to remove the pod that has been waiting for the genesis. If the pod template was
-// corrected meanwhile, for example because of a wrong image, Kubernetes gives up the revision that never ran only when
-// the StatefulSet has no pod.
+// The function first scales to zero, to remove the pod that has been waiting for the genesis. Suppose that this pod had
+// a wrong image, and the user has corrected the pod template. The StatefulSet's currentRevision still names the wrong
+// template, although it never ran. Kubernetes drops that revision only when the StatefulSet has no pod.
 func (m genesisMaker) startStatefulSet(ctx context.Context, layout roster.Layout, ordinal, replicas int) (started int, err error) {
 	const scaleDownTimeout = time.Minute
 	clients := m.session.Clients

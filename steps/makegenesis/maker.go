@@ -189,9 +189,10 @@ func (m genesisMaker) ensureKeySecret(ctx context.Context, adapter *cosmos.Adapt
 		return nil, err
 	}
 	secret := Secret(name, m.session.Network.Name, validator.Node, content)
-	// A kubelet keeps its cached copy of an immutable Secret while any of its pods references the name, even if the
-	// Secret is recreated. If each validator has its own StatefulSet, only one pod mounts the Secret, so a restart of
-	// that pod drops the copy. The Secret can then be immutable.
+	// An immutable Secret has a risk. If a user deletes and recreates it with a new key, the kubelet keeps serving the
+	// old key as long as any pod on its Kubernetes node references the Secret. With a StatefulSet for each validator,
+	// only one pod mounts the Secret, so restarting that pod clears the kubelet's cache. Only in that layout is it safe
+	// to make the Secret immutable.
 	if roster.LayoutOf(m.session.Network).HasNamedValidators() {
 		secret.Immutable = ptr.To(true)
 	}

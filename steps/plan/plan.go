@@ -124,9 +124,10 @@ func planRecovery(ctx context.Context, s *step.Session, cfg Config) (step.Result
 	return recovery.Plan(ctx, s, cfg.planningOptions(), cfg.Image)
 }
 
-// MayArrive checks a validator whose key is about to move here from another network. Its chain node in this network
-// still runs with a temporary consensus key, which id holds. On a chain with staking, MayArrive returns an error unless
-// the chain's record shows that the operator account is staked under a different consensus key.
+// MayArrive checks a validator whose consensus key is about to move here from another ValidatorNetwork on the same
+// chain. Until the move, its chain node in this network runs with a temporary consensus key, which id holds. On a chain
+// with staking, MayArrive returns an error unless the operator account has a stake, and the staked consensus key
+// differs from the temporary key.
 func MayArrive(s *step.Session, ordinal int, id chain.Identity, record chain.StakingRecord) error {
 	return handover.MayArrive(s, ordinal, id, record)
 }

@@ -232,7 +232,8 @@ func applyRestore(
 	op := s.OperationRecord(desiredCount, heldLock.Token())
 	var targetErr error
 	vnet, err := s.Store.Replace(ctx, heldLock.Token(), func(vnet *v1alpha1.ValidatorNetwork) bool {
-		// Before the spec is overwritten, record in the status which validator count the user's manifest has set.
+		// status.manifests remembers which validator count each tool, such as Helm or Argo CD, last applied. Update it
+		// first, because the count is read from the spec, which is overwritten below.
 		network.RecordManifestCounts(vnet)
 		restored, err := doc.RestoredNetwork(vnet)
 		targetErr = err

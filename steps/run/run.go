@@ -48,8 +48,9 @@ func run(ctx context.Context, s *step.Session, _ Config) (step.Result, error) {
 
 // earlierSuccess returns the record of an earlier attempt of this Workflow or Job that has succeeded, or nil.
 //
-// If a pod is lost after its last step, Argo or Kubernetes retries it, although kubectl rollcall has already reported
-// the success. The user may have run another operation since, which a repetition of this operation could undo.
+// Suppose that a scale-up finishes, and kubectl rollcall reports the success, but the pod is lost before Argo or
+// Kubernetes learns the result. The user then runs a scale-down. Meanwhile Argo or Kubernetes retries the lost pod. If
+// that retry repeated the scale-up, it would undo the scale-down.
 func earlierSuccess(ctx context.Context, s *step.Session) (*v1alpha1.Operation, error) {
 	isRetryable := s.Common.RunKind == "Workflow" || s.Common.RunKind == "Job"
 	if !isRetryable || s.Common.DryRun {
@@ -83,9 +84,11 @@ func Operate(ctx context.Context, s *step.Session, decision Decision) (step.Resu
 // keeps removing the setting.
 const maxHaltHeightRestarts = 3
 
-// runOperation runs the steps in order. An upgrade starts over in two cases. If its halt height is not set on the nodes
-// yet, a rolling restart sets it first. And if the chain postpones the upgrade, the steps run again to wait for the new
-// height, unless the run only resumes interrupted work.
+// runOperation runs the steps in order. An upgrade starts over in two cases:
+//   - Its halt height, the height at which the nodes stop for the upgrade, is not set on the nodes yet. A rolling
+//     restart sets it first.
+//   - The chain postpones the upgrade. The steps then run again to wait for the new height, unless the run only resumes
+//     interrupted work.
 func runOperation(ctx context.Context, session *step.Session, steps []step.Step) (step.Result, error) {
 	if session.Common.Resume {
 		// A resumed run, which only finishes the work of an interrupted run, skips load-keys. Otherwise a problem with

@@ -47,12 +47,14 @@ func save(ctx context.Context, s *step.Session, _ Config) (step.Result, error) {
 		msg = fmt.Sprintf("%s done at height %d: %d bonded, %d signing", subject, observed.Height, vnet.Status.Bonded, vnet.Status.Signing)
 		network.CompleteOperation(vnet, s.Common.RunUID, s.Step, msg, s.Now())
 		if s.Common.Repair || s.Common.Resume {
-			// CompleteOperation has cleared the condition Stalled. Set it again if the earlier failure persists.
+			// CompleteOperation has cleared the condition Stalled, which reports a failure that needs a user. But an
+			// automatic run can succeed without fixing that failure. Set the condition again if the validator that
+			// caused the failure still does not sign.
 			network.RestoreStalledCondition(vnet)
 		}
 		if s.Common.Repair {
-			// Count even a successful repair as an attempt, because only the next reconciliation shows whether it has
-			// helped.
+			// status.attempts counts how often the same repair was tried. Count a successful repair too, because only
+			// the next reconciliation shows whether the drift is gone.
 			network.CountSuccess(vnet, s.Now())
 		}
 		return true

@@ -93,8 +93,8 @@ func summarize(stakedCount, txCount int) step.Result {
 	return step.Result{Message: msg, Outputs: map[string]string{"transactions": strconv.Itoa(txCount)}}
 }
 
-// joinBlocks is how many blocks a batch takes to join the set and sign. It also limits the wait for more nodes to fill
-// a batch, because after that time, sending a second batch would have been faster.
+// joinBlocks is how many blocks a batch takes to join the set and sign. It also limits how long a small batch waits for
+// more nodes to sync. Waiting any longer would take more time than staking the late nodes in a second batch.
 const joinBlocks = 4
 
 // stakingQueue holds the validators to be staked, and forms batches as their nodes become synced.

@@ -97,9 +97,9 @@ const withdrawalDelay = 3
 // pickBatch returns the validators to unstake, and how many of them fit in one batch. observed is the current state of
 // the pods and the chain.
 //
-// withdrawalHeights holds, by ordinal, the height at which this step has withdrawn each stake. Without it, the step
-// would withdraw endlessly in two cases: for a tombstoned validator, whose status never changes, and for a validator
-// that other delegations keep in the set.
+// withdrawalHeights holds, by ordinal, the height at which this step has withdrawn each stake. Two kinds of validators
+// still look staked after the withdrawal: a tombstoned validator, whose status never changes, and a validator that
+// other delegations keep in the set. Without withdrawalHeights, the step would pick them again and again.
 func pickBatch(
 	vnet *v1alpha1.ValidatorNetwork, observed *census.Census, desired roster.Ordinals, withdrawalHeights map[int]int64,
 ) (staking.BatchChoice, error) {

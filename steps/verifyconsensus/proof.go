@@ -60,8 +60,8 @@ func (v *verification) poll(ctx context.Context, blockMonitor *step.BlockMonitor
 	}
 	outcome := step.DoneIf(len(waiting) == 0, fmt.Sprintf("at height %d: %s%s", observed.Height, fault.JoinClauses(waiting),
 		observed.WaitEstimateSuffix(blocksLeft)))
-	// As long as a new validator's signatures are still being sampled on a running chain, the wait counts as making
-	// progress.
+	// Measuring a new validator's share of signed blocks can take many blocks. While that measurement continues on a
+	// running chain, report progress, which restarts the wait's timeout.
 	stillSampling := slices.ContainsFunc(v.unverified, func(ordinal int) bool {
 		return v.signingSamples[ordinal] != nil && v.signingSamples[ordinal].NeedsMoreBlocks()
 	})
@@ -120,8 +120,8 @@ func (v *verification) checkValidators(observed *census.Census) (waiting []strin
 	v.toleratedNonSigners, v.unverified = nil, nil
 	for _, validator := range observed.Validators {
 		ordinal := validator.Ordinal
-		// Skip a validator whose key has moved to another network, and a surplus validator that a scale-up does not
-		// unstake.
+		// Skip a validator whose key has moved to another ValidatorNetwork, and a surplus validator that a scale-up
+		// does not unstake.
 		leavesLater := op.OnlyStakes() && !desired.Has(ordinal) && validator.IsStaked()
 		if validator.HasMovedKey() || leavesLater {
 			continue

@@ -61,7 +61,7 @@ func verify(ctx context.Context, s *step.Session, cfg Config) (step.Result, erro
 	if s.LockHold == nil { // a user runs the step without the lock; kubectl rollcall verify -o json reads this log entry
 		s.Log.Info("verification report", "verification", reportOf(observed))
 	}
-	managedCount := len(desired.Without(census.ValidatorsWithMovedKey(s.Network))) // without the validators whose key has moved to another network
+	managedCount := len(desired.Without(census.ValidatorsWithMovedKey(s.Network))) // a moved key now signs in another ValidatorNetwork
 	msg := fmt.Sprintf("verified at height %d: %s signed %s; %s",
 		observed.Height, plan.CountNoun(managedCount-len(notSigning), "validator"), observed.DescribeStreak(requiredStreak), observed.Power)
 	if state.acceptedOnIdleChain {
@@ -112,21 +112,22 @@ const (
 )
 
 // checkCanJoin returns an error if a desired validator has been unstaked or jailed for so long that a stake or unjail
-// transaction would have taken effect by now. It records in stakelessSince the height at which it first saw that state.
-func checkCanJoin(stakelessSince map[int]int64, observed *census.Census, validator *census.Validator, desired roster.Ordinals) error {
-	stakelessStates := []chain.Status{chain.Unstaked, chain.Unstaking, chain.Jailed, chain.Tombstoned}
-	if !desired.Has(validator.Ordinal) || validator.SetEntry != nil || !slices.Contains(stakelessStates, validator.StakingRecord.Status) {
-		delete(stakelessSince, validator.Ordinal)
+// transaction would have taken effect by now. It records in ineligibleSince the height at which it first saw that
+// state.
+func checkCanJoin(ineligibleSince map[int]int64, observed *census.Census, validator *census.Validator, desired roster.Ordinals) error {
+	ineligibleStates := []chain.Status{chain.Unstaked, chain.Unstaking, chain.Jailed, chain.Tombstoned}
+	if !desired.Has(validator.Ordinal) || validator.SetEntry != nil || !slices.Contains(ineligibleStates, validator.StakingRecord.Status) {
+		delete(ineligibleSince, validator.Ordinal)
 		return nil
 	}
-	if stakelessSince[validator.Ordinal] == 0 {
-		stakelessSince[validator.Ordinal] = observed.Height
+	if ineligibleSince[validator.Ordinal] == 0 {
+		ineligibleSince[validator.Ordinal] = observed.Height
 	}
-	if observed.Height-stakelessSince[validator.Ordinal] < setUpdateVisibleAfter {
+	if observed.Height-ineligibleSince[validator.Ordinal] < setUpdateVisibleAfter {
 		return nil
 	}
 	err := fault.New(fault.TimedOut, "%s has been %s for %d blocks and cannot join the consensus set",
-		observed.DisplayName(validator.Ordinal), validator.StakingRecord.Status, observed.Height-stakelessSince[validator.Ordinal])
+		observed.DisplayName(validator.Ordinal), validator.StakingRecord.Status, observed.Height-ineligibleSince[validator.Ordinal])
 	if validator.StakingRecord.Status == chain.Tombstoned {
 		return err.WithAdvice("its key double-signed and can never be used again: stop the other signer, then run %s",
 			remedy.Replace(observed.NodeStates.Layout.Name(validator.Ordinal)))

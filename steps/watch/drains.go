@@ -20,8 +20,10 @@ func (w *watcher) onPodStopped(pod *corev1.Pod) {
 }
 
 // blockDrains makes the PodDisruptionBudgets allow no eviction as soon as a validator's pod has stopped. A later
-// reconciliation allows evictions again. blockDrains runs in its own goroutine, because a reconciliation would be too
-// slow: it first waits for the stopped chain node to respond, and a drain could evict a second pod in that time.
+// reconciliation allows evictions again.
+//
+// A reconciliation also blocks evictions, but too late: it first queries the stopped chain node, and waits for that
+// query to fail. A drain could evict a second pod in that time. So blockDrains runs in its own goroutine.
 func (w *watcher) blockDrains(ctx context.Context, drainGuard pdb.Guard) {
 	for {
 		select {

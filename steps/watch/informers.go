@@ -52,9 +52,11 @@ func (w *watcher) startInformers(ctx context.Context) error {
 			o.FieldSelector = fields.OneTermEqualSelector("metadata.name", name).String()
 		}
 	}
-	// Filter only if all chain nodes are in one StatefulSet. Separate workloads share no name or label, so the whole
-	// namespace is watched for them. An extra event only costs one reconciliation. A Deployment needs no informer,
-	// because each change of its template or its replicas changes a pod.
+	// If all chain nodes are in one StatefulSet, watch only that StatefulSet and its pods. Separate workloads share no
+	// name or label, so for them watch the whole namespace; an unrelated event only costs one reconciliation.
+	//
+	// Some chain nodes may run in a Deployment. Deployments need no informer, because each change of their pod template
+	// or replicas also changes a pod.
 	setFilter, podFilter := func(*metav1.ListOptions) {}, func(*metav1.ListOptions) {}
 	if set := workloads.SharedStatefulSet; set != nil && len(workloads.Layout.AuxiliaryNodes()) == 0 {
 		setFilter = filterByName(set.Name)

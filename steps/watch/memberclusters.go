@@ -20,8 +20,8 @@ const (
 	// clusterPollInterval is the normal time between two polls of the other clusters.
 	clusterPollInterval = 5 * time.Second
 	// clusterPollIntervalWithGuard applies if the drain guard is enabled, which blocks further evictions while a
-	// validator is down. The interval is shorter, so that the guard notices an eviction before the evicted pod's
-	// successor is ready.
+	// validator is down. The interval is shorter, because a poll could otherwise miss the downtime: an evicted pod may
+	// be replaced, and ready again, between two polls.
 	clusterPollIntervalWithGuard = 2 * time.Second
 )
 

@@ -170,8 +170,9 @@ func (m *metrics) observe(r reconcileResult, duration time.Duration) {
 }
 
 // onSample is called for each snapshot of the network that a scrape takes. While an operation holds the lock, it
-// updates lastSuccess. The watcher would otherwise appear to hang, because no reconciliation ends while the watcher
-// waits for its own repair.
+// updates lastSuccess, the metric that shows that the watcher is alive. Normally the end of each reconciliation updates
+// that metric. But a reconciliation that has started a repair ends only with the repair, so during a long repair the
+// watcher would appear to hang.
 func (m *metrics) onSample(s *sample) {
 	if s.network.Status.LockHolder != "" {
 		m.lastSuccess.SetToCurrentTime()

@@ -25,7 +25,7 @@ var (
 func (s *sample) collectValidators(emit emitGauge) {
 	var bonded, jailed float64
 	for _, validator := range s.verdict.Validators {
-		// Skip a validator that need not sign, because it was removed or another network has its key.
+		// Skip a validator that need not sign, because it was removed or its key has moved to another ValidatorNetwork.
 		if validator.SigningState == verdict.NotRequired {
 			continue
 		}

@@ -255,8 +255,8 @@ func (w *watcher) reconcileLoop(ctx context.Context) {
 		}
 		r := w.reconcileAndRecordMetrics(ctx)
 		due = time.Now().Add(w.logAndSchedule(ctx, r))
-		// If a repair has failed because of an outage, the same outage may have kept its backoff from being stored in
-		// the status. Wait here in that case, so that the next attempt does not follow immediately.
+		// A failed repair normally stores a backoff in the status, which delays the next attempt. But if an outage of
+		// the API server made the repair fail, that write may have failed too. So wait here after a transient failure.
 		if fault.HasCode(r.Failure, fault.Transient) && !sleep(ctx, minErrorBackoff) {
 			return
 		}
@@ -298,13 +298,13 @@ func (w *watcher) reconcileAndRecordMetrics(ctx context.Context) (r reconcileRes
 // event.
 const delayDuringRun = 5 * time.Second
 
-// delayAfterReportedDrift is the delay of the next reconciliation after drift that is only reported. No Kubernetes event shows
-// that a validator signs again, or may be unjailed.
+// delayAfterReportedDrift is the delay of the next reconciliation after drift that is only reported. The delay is
+// short, because no Kubernetes event announces that a validator signs again, or that its jail period has ended.
 const delayAfterReportedDrift = 10 * time.Second
 
-// The delay after a failed reconciliation doubles within these bounds. They are short because of upgrades: when the
-// chain has halted for an upgrade, every reconciliation may fail until the upgrade starts. A failed repair has its own
-// backoff, which is stored in the status.
+// The delay after a failed reconciliation doubles within these bounds. The bounds are short because of upgrades. While
+// the chain is halted for an upgrade, reconciliations may keep failing until one of them starts the upgrade, and a long
+// delay would prolong the halt. A failed repair has a separate backoff, which is stored in the status.
 const (
 	minErrorBackoff = 2 * time.Second
 	maxErrorBackoff = 10 * time.Second

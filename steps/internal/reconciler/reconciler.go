@@ -1,6 +1,9 @@
 // Package reconciler detects drift, a difference between a network's desired and observed state, and starts its repair.
 // It serves two steps: reconcile, which a CronJob runs, and watch, which runs continuously in a Deployment (the
 // watcher).
+//
+// A run is one execution of an operation, such as a scale-up. A run holds the network's lock, and each acquisition of
+// that lock raises a number, the fencing token. A census is a snapshot of the pods and the chain.
 package reconciler
 
 import (
@@ -34,10 +37,12 @@ type Options struct {
 	Settings
 	// Show receives the differences before they are repaired.
 	Show func(drift.Report) error
-	// Skip postpones the repair if it equals the summary of the drift report. It is for callers that have their own
-	// backoff.
+	// Skip is the summary of a drift report whose repair has just failed. If this reconciliation produces the same
+	// summary, it reports the drift but does not repair it. The field is for callers that have their own backoff.
 	Skip string
-	// Recorded holds a watcher's last status write between reconciliations; nil for a single reconciliation.
+	// Recorded remembers a watcher's last status write from one reconciliation to the next. In a network that spans
+	// several clusters, this keeps two watchers from overwriting each other's status again and again. It is nil for a
+	// single reconciliation.
 	Recorded *LastStatusWrite
 	// IsWatcher is true for the frequent reconciliations of a watcher, which read only some of the Secrets each time.
 	IsWatcher bool
@@ -70,7 +75,7 @@ type Outcome struct {
 
 	// Waits is the time since which node drains have been blocked; zero while they are allowed.
 	Waits time.Time
-	// Unguarded is the error of the update of the PodDisruptionBudgets, if any.
+	// Unguarded is set if the PodDisruptionBudgets that block node drains could not be updated.
 	Unguarded error
 
 	snapshot *census.Census // the snapshot of the pods and the chain; nil if none could be taken
@@ -96,7 +101,8 @@ func ReconcileOnce(ctx context.Context, s *step.Session, opts Options, runOperat
 	case needsRepair:
 		recordAttempt(ctx, s, outcome.Report.Work)
 		err = runRepair(ctx, s, opts.Settings, runOperation, &outcome)
-	// A consensus key that reappears in a Secret from which it was moved away can double-sign, so check even during a run.
+	// Suppose that a consensus key was moved out of a Secret, and a GitOps tool puts it back. The validator could then
+	// double-sign at any moment, so search for such "returned" keys even during a run.
 	case outcome.Ending == RunInProgress:
 		err = checkReturnedKeys(ctx, s, whileRunActive)
 	case outcome.Ending == InDesiredState && network.KeyReturned(s.Network) != "":
@@ -131,8 +137,8 @@ func detectDrift(ctx context.Context, s *step.Session, opts Options) (outcome Ou
 	// The error is ignored, because a network that lists too few validators is reported as drift.
 	desired, _ := layout.ValidatorsForCount(int(network.TargetCount(s.Network, network.CountInputs{})))
 	s.Layout, s.DesiredValidators = layout, desired
-	// Pending transactions are resolved first, so that the snapshot shows their effects. A run that has started in the
-	// meantime is detected below.
+	// Resolve pending transactions first, so that the snapshot shows their effects. The error LockLost means that a run
+	// has just started. It is ignored here, because the second read of the lock below detects that run.
 	if err := staking.RemoveSettledTxs(ctx, s); err != nil && !fault.HasCode(err, fault.LockLost) {
 		return outcome, err
 	}
@@ -148,7 +154,8 @@ func detectDrift(ctx context.Context, s *step.Session, opts Options) (outcome Ou
 	}
 	s.ReadMeshForFollowerRestart(ctx, outcome.snapshot, outdatedFollowers(outcome.snapshot.NodeStates))
 	restartFailures := checkRestarts(ctx, s, outcome.snapshot.NodeStates)
-	// If a run was active in the meantime, the data read above mixes two states.
+	// Read the lock again. If a run was active since the first read, the snapshot may show the network partly before
+	// and partly after that run's changes, and must not be used.
 	lockAfter, err := readLock(ctx, s, s.Network)
 	if err != nil {
 		return outcome, err
@@ -188,7 +195,8 @@ func releaseDeadLock(ctx context.Context, s *step.Session, opts Options, outcome
 	}
 	switch {
 	case isLockAbandoned(s, n, state):
-		if state.IsBusy() { // block node drains, because the holder may be alive, and the wait for it lasts a TTL
+		// The holder may still be alive, so releaseAbandoned may wait a whole TTL for the lock. Block node drains first.
+		if state.IsBusy() {
 			outcome.updateDrainGuard(ctx, s, opts.Guard, whileRunActive)
 		}
 		return releaseAbandoned(ctx, s, n, state)
@@ -236,7 +244,7 @@ func handleUnreachableChain(ctx context.Context, s *step.Session, opts Options, 
 		defer func() { annotateStatefulSets(ctx, s, nodeStates, outcome.Report) }()
 	}
 	if errors.Is(cause, census.ErrReset) {
-		return outcome, cause // any interrupted operation belongs to the previous chain
+		return outcome, cause // the chain was reset to a new genesis, so no operation on the previous chain may continue
 	}
 	upgrades, err := upgrade.Check(ctx, s, nil)
 	if err != nil {

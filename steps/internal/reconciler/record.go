@@ -20,10 +20,13 @@ import (
 // This file writes the findings of a reconciliation to the ValidatorNetwork's status. Drift is a difference between the
 // desired and the observed state. A census is a snapshot of the pods and the chain.
 
-// recordDrift updates the status if it is outdated: a condition or a validator's state has changed, the spec was
-// edited, or a manifest specifies a new validator count. A status write needs a fencing token, the number that rises
-// whenever a run (one execution of an operation) acquires the network's lock. This process holds no lock, so it writes
-// with the last run's token.
+// recordDrift updates the status in any of these cases:
+//   - a condition or a validator's state has changed;
+//   - the spec was edited;
+//   - a manifest specifies a new validator count.
+//
+// Every status write needs a fencing token, the number that rises whenever a run (one execution of an operation)
+// acquires the network's lock. This process holds no lock, so it writes with the last run's token.
 func recordDrift(ctx context.Context, s *step.Session, observed *census.Census, report drift.Report, lockToken int64) error {
 	drifted := len(report.Differences) > 0
 	countInputs := network.CountInputs{RunningValidators: int32(observed.CurrentValidatorCount()), LockToken: lockToken}
@@ -76,8 +79,9 @@ func reviewProgress(n *v1alpha1.ValidatorNetwork, observed *census.Census, repor
 		network.BeginAttempt(n, report.Work)
 	}
 	findings := observed.KeyFindings(n)
-	// A finding is a Secret whose consensus key is not the validator's key. If there is no other drift, that mismatch
-	// replaces an earlier failure as the reason of the condition Stalled.
+	// A finding is a Secret whose consensus key is not the validator's key. The condition Stalled may still show the
+	// failure of an earlier run, whose message does not mention the Secret. If the findings are the only drift, clear
+	// that failure, so that SetKeyMismatch can report the findings in its place.
 	if len(findings) > 0 && len(findings) == len(report.Differences) {
 		network.ClearStallForKeyMismatch(n)
 	}

@@ -20,9 +20,10 @@ import (
 // This file runs a repair: the operation that reconcile has chosen to correct a difference between the desired and the
 // observed state. It submits an Argo Workflow, or runs the steps in this process if Argo is not available.
 //
-// The network's lock has a fencing token, a number that rises with each acquisition. A repair carries the token from
-// the time of the decision, and is refused if another run has acquired the lock since. The token 0 means that the lock
-// was never acquired, and disables this check.
+// The network's lock has a fencing token, a number that rises with each acquisition. A repair carries the token that
+// the lock had when reconcile chose the repair. If the lock has a higher token when the repair starts, another run may
+// have changed the network in between, and the repair is refused. The token 0 means that the lock was never acquired; a
+// repair with that token is not checked.
 
 // Decision describes an operation that reconcile has chosen, and that runs without a Workflow or Job.
 type Decision struct {
@@ -76,8 +77,9 @@ func runRepair(ctx context.Context, s *step.Session, settings Settings, runOpera
 		outcome.Workflow = ""
 	case runs.IsNoController(err) && ctx.Err() == nil:
 		s.RecordEvent(ctx, network.EventWarning, "NoController", err.Error())
-		// With the token 0, nothing would refuse the Workflow if a controller started it later. Running the repair in
-		// this process could then make it run twice.
+		// The Workflow exists, and an Argo controller may still start it later. Normally it is safe to run the repair
+		// in this process anyway: that raises the fencing token, so the late Workflow is refused. But a Workflow with
+		// the token 0 skips that check, and would run the repair a second time.
 		if token == 0 {
 			outcome.Ending, outcome.Message, outcome.Failure = RepairFailed, description+" did not start: "+step.ErrorLine(err), err
 			return nil

@@ -17,12 +17,13 @@ import (
 const maxRestartChecks = 16
 
 // checkRestarts checks whether the chain nodes with a pending pod template (a template that their pod does not run yet)
-// could restart, both after an eviction and in a rolling restart. A restart can fail because the tool that wrote the
-// template has pruned objects, such as ConfigMaps, that the running revision needs. Other nodes are not checked.
+// could restart, both after an eviction and in a rolling restart. Suppose that a deployment tool writes a new template
+// that uses a new ConfigMap, and deletes the old ConfigMap. The running pod is not affected, but a new pod of the old
+// revision could not start. Other nodes are not checked.
 func checkRestarts(ctx context.Context, s *step.Session, workloads *workload.NodeStates) drift.RestartFailures {
 	var afterEviction, inRollingRestart []restartcheck.Restart
-	// Skip the scheduling check, because an obstacle such as a cordon is temporary. The other three checks never refuse
-	// a restart; they only warn.
+	// Skip the scheduling check, because an obstacle such as a cordon is temporary. Also skip three checks that can
+	// only warn, because this function reports only refusals.
 	skip := []restartcheck.CheckName{restartcheck.SchedulingCheck, restartcheck.LivenessCheck, restartcheck.DigestsCheck, restartcheck.UnguardedRestartsCheck}
 	nodes := s.DesiredNodes()
 	// Check followers (non-validator nodes) only if no validator has a pending template, so that a problem of a

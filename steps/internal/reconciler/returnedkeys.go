@@ -21,9 +21,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// When a validator's consensus key moves to another cluster, network or signer, Rollcall removes it from the old
-// Secret. A GitOps tool or a restore can put it back there; the key has then "returned". The validator could sign from
-// two places at once, so this file searches for returned keys and stops the workloads that would load them.
+// When a validator's consensus key moves to another Kubernetes cluster, another ValidatorNetwork or a remote signer,
+// Rollcall removes it from the old Secret. A GitOps tool or a restore can put it back there; the key has then
+// "returned". The validator could sign from two places at once, so this file searches for returned keys and stops the
+// workloads that would load them.
 
 // checkReturnedKeys searches for returned keys, stops the workloads that would load them, and records the condition
 // KeyReturned. It waits neither for the chain nor for the network's lock: an operation can hold the lock for hours, and
@@ -95,9 +96,11 @@ func stopFormerWorkload(ctx context.Context, s *step.Session, keyCopy keycopy.Co
 	}
 	stop := workload.Fence
 	// workload.Fence scales the StatefulSet to zero and adds a scheduling gate, so that its pod cannot start again.
-	// workload.Stop omits the gate, which is necessary in two cases. If spec.workload.template is set, new StatefulSets
-	// may be copied from this StatefulSet, and would inherit the gate. If a validator with a remote signer is being
-	// moved, a rollback of that move must be able to start the pod.
+	// workload.Stop omits the gate, which would do harm in two cases:
+	//   - spec.workload.template names a StatefulSet that Rollcall copies for new validators. If this StatefulSet were
+	//     copied, the copies would inherit the gate.
+	//   - The validator has a remote signer, and is being moved to another cluster. If that move is rolled back, the
+	//     pod must be able to start here again.
 	if move := network.ClusterMoveOf(n, keyCopy.Ordinal); n.Spec.Workload.Template != "" || move != nil && move.RemoteSigner {
 		stop = workload.Stop
 	}
@@ -111,8 +114,8 @@ func stopFormerWorkload(ctx context.Context, s *step.Session, keyCopy keycopy.Co
 	return nil
 }
 
-// isInFormerLocation reports whether a key copy is in a cluster or network that the validator has moved out of. It is
-// false if a remote signer still needs the chain node there.
+// isInFormerLocation reports whether a key copy is in a Kubernetes cluster or a ValidatorNetwork that the validator has
+// moved out of. It is false if the validator's remote signer still uses the chain node in that place.
 func isInFormerLocation(n *v1alpha1.ValidatorNetwork, keyCopy keycopy.Copy) bool {
 	movedOut := keyCopy.Cluster != roster.LayoutOf(n).Cluster(keyCopy.Ordinal) || slices.Contains(census.ValidatorsWithMovedKey(n), keyCopy.Ordinal)
 	return movedOut && keycopy.ForbiddenLocations(n)[keyCopy.Cluster][keyCopy.Ordinal] != ""
@@ -132,8 +135,9 @@ func confirmStopStillNeeded(ctx context.Context, s *step.Session, keyCopy keycop
 	if layout.Cluster(keyCopy.Ordinal) == keyCopy.Cluster {
 		return nil
 	}
-	// If the validator is stopped in its assigned cluster, a user may have moved it manually. The copy is then the only
-	// signer, and must keep running.
+	// The key copy is in a cluster other than the validator's assigned cluster. Suppose that a user has moved the
+	// validator by hand: the user has stopped it in the assigned cluster, and started it with the copy. The pod with
+	// the copy is then the only signer, and must keep running.
 	assignedSet, err := workload.StatefulSetOf(ctx, s.Clients, layout, keyCopy.Ordinal)
 	if err == nil && workload.Replicas(assignedSet) == 0 {
 		return fmt.Errorf("the validator is stopped in cluster %s", layout.Cluster(keyCopy.Ordinal))

@@ -17,10 +17,11 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
-// This file undoes a revision that a pod got by accident. A resync or a change of a validator's key replaces the pod,
-// but must keep its revision. The StatefulSet has the strategy OnDelete meanwhile, so if a user edits the template at
-// that moment, the new pod gets the untested edit. The intended revision is FromRevision of the validator's transition,
-// the record of the unfinished operation in the ValidatorNetwork's status.
+// This file undoes a revision that a pod got by accident. A resync (a replacement of the chain data) or a change of a
+// validator's key replaces the pod, but must keep the pod's revision. During such an operation, the StatefulSet has the
+// strategy OnDelete, which creates every new pod from the current pod template. If a user edits that template just
+// before the pod is replaced, the new pod gets the untested edit. The intended revision is FromRevision of the
+// validator's transition, the record of the unfinished operation in the ValidatorNetwork's status.
 
 // ErrAccidentalRevision reports that a new pod got a template that was edited during the operation.
 var ErrAccidentalRevision = errors.New("the new pod has an unintended revision")
@@ -65,8 +66,9 @@ func (r *Runner) RestoreRevision(ctx context.Context, ordinal int) error {
 			r.session.Layout.Name(ordinal), transition.TraitsOf(r.PendingTransition(ordinal)).Noun, remedy.Roll()).String())
 	return r.EditTransitions(ctx, roster.Ordinals{ordinal}, func(record *v1alpha1.Transition) {
 		record.ToRevision, record.NoRollback = revision, true
-		// JailHeight is the deadline for undoing the operation before the validator is jailed. Only a resync has
-		// something left to undo: it can restore the previous data.
+		// JailHeight is the height at which the validator would be jailed, and so the deadline for undoing the
+		// operation. Now that the revision is restored, a key change has nothing left to undo, and needs no deadline. A
+		// resync keeps its deadline, because it can still restore the previous chain data.
 		if !transition.TraitsOf(record).ReplacesData {
 			record.JailHeight = 0
 		}
@@ -77,8 +79,8 @@ func (r *Runner) RestoreRevision(ctx context.Context, ordinal int) error {
 }
 
 // checkNoEarlyUpgradeImage returns an error if a restarted pod got the image of an upgrade before that upgrade's halt
-// height. Signatures do not make such a pod safe: the new binary may sign now, and compute a different app hash at the
-// height.
+// height. The halt height is the block at which all nodes switch to the new binary. A pod that switches earlier is
+// unsafe even if it signs: the new binary may work now, but compute a different app hash at the halt height.
 func (r *Runner) checkNoEarlyUpgradeImage(ordinal int, nodeState workload.NodeState) error {
 	if record := r.PendingTransition(ordinal); !transition.IsRestartWithRollback(record) {
 		return nil

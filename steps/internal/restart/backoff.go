@@ -32,10 +32,11 @@ const restartsBeforeLongBackOff = 2
 func (r *Runner) ResetBackOff(ctx context.Context, snapshot *census.Census, ordinal int, podActions *gate.PodActions, warn func(remedy.Advice)) {
 	nodeState := snapshot.NodeStates.ByOrdinal[ordinal]
 	if nodeState.Pod == nil {
-		podActions.StartDelayedPodsOf = snapshot.NodeStates // lets the caller create a pod that the policy OrderedReady blocks
+		podActions.StartDelayedPodsOf = snapshot.NodeStates // the pod may be held back by podManagementPolicy OrderedReady; the caller then creates it
 		return
 	}
-	// Node is not nil if the chain node responds to queries.
+	// Leave the pod alone unless it is in a long back-off, does not respond to queries (Node is nil), and has exited
+	// for lack of its signer.
 	if !inLongBackOff(nodeState.Pod) || snapshot.Get(ordinal).Node != nil || !r.exitedWithoutSigner(ctx, nodeState.Pod) {
 		return
 	}

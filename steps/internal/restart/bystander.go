@@ -16,10 +16,14 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
-// This file handles pods that get a new pod template by accident. To test a template, Rollcall restarts one batch of
-// validators with it (a "trial"), and meanwhile sets the StatefulSet's update strategy to OnDelete. Any other pod that
-// is evicted in that time also gets the untested template. The validator of such a pod is a "bystander". A transition
-// is the record of an unfinished restart in the ValidatorNetwork's status.
+// This file handles pods that get a new pod template by accident.
+//
+// To test a pod template, Rollcall restarts one batch of validators with it. This file calls that test a "trial".
+// During the trial, the StatefulSet has the update strategy OnDelete, so every new pod gets the untested template.
+// Suppose that the batch is validator-3, and a node drain evicts validator-1 at the same time. Then validator-1 gets
+// the untested template too, and is called a "bystander".
+//
+// A transition is the record of an unfinished restart in the ValidatorNetwork's status.
 
 // RecordBystanders writes a transition for each bystander in the consensus set that has not signed from its new pod, so
 // that the bystander is verified or rolled back before it is jailed. It returns those bystanders.
@@ -32,8 +36,9 @@ func (r *Runner) RecordBystanders(ctx context.Context, snapshot *census.Census, 
 	found := map[int]*v1alpha1.Transition{}
 	for _, ordinal := range r.session.DesiredNodes() {
 		nodeState := snapshot.NodeStates.ByOrdinal[ordinal]
-		// The last commits can still show the signatures of the previous pod. A new pod that has not started would
-		// therefore seem to have signed, so notStarted covers that case.
+		// Just after an eviction, the last commits still contain signatures from the previous pod. If the new pod has
+		// not started yet, HasNotSignedSinceStart takes those signatures for its own. So check for an unstarted pod
+		// separately.
 		inSet := snapshot.Get(ordinal) != nil && snapshot.Get(ordinal).SetEntry != nil
 		notStarted := nodeState.Pod != nil && workload.StartedAt(nodeState.Pod).IsZero()
 		unproven := gate.HasNotSignedSinceStart(snapshot, ordinal) || inSet && notStarted
@@ -65,9 +70,12 @@ func (r *Runner) findTrialTransition(batch roster.Ordinals) *v1alpha1.Transition
 }
 
 // isTemplateSuspectedOfHalt reports whether the new template may be why the chain has halted. The template is always
-// suspected if it has reached bystanders. Otherwise it is suspected if the batch's nodes run, no upgrade was missed,
-// and the validators that are down have too little power to explain the halt. For a batch of one node, two further
-// conditions apply: that node has not signed from its new pod, and the diagnosis finds no other cause.
+// suspected if it has reached bystanders. Without bystanders, it is suspected if all of these hold:
+//   - the batch's nodes are running;
+//   - the halt is not due to a missed upgrade;
+//   - the validators that are down have too little power to explain the halt;
+//   - if the batch has only one node: that node has not signed from its new pod, and the diagnosis of the halt finds no
+//     other cause.
 func (r *Runner) isTemplateSuspectedOfHalt(ctx context.Context, batch roster.Ordinals) (bool, error) {
 	if r.findTrialTransition(batch) == nil {
 		return false, nil
@@ -128,9 +136,9 @@ func (r *Runner) findFailedBystanders(ctx context.Context, failed roster.Ordinal
 	})
 	for _, ordinal := range r.session.DesiredNodes().Union(r.session.Layout.Followers()) {
 		nodeState := nodeStates.ByOrdinal[ordinal]
-		// A validator outside the consensus set cannot show that it signs. Unless another validator signs with the
-		// revision, it is rolled back too, because it would otherwise be staked or unjailed later with the failed
-		// revision.
+		// A validator outside the consensus set cannot show that it signs. If it kept the failed revision, it could be
+		// staked or unjailed later, and only then turn out not to work. So it is rolled back too, unless another
+		// validator already signs with that revision.
 		cannotBeVerified := noSignerHasRevision && !roster.IsFollower(ordinal) &&
 			snapshot.Get(ordinal) != nil && snapshot.Get(ordinal).SetEntry == nil &&
 			(!snapshot.Get(ordinal).HasMovedKey() || gate.AwaitsIncomingKey(r.session, ordinal))
@@ -158,9 +166,12 @@ func (r *Runner) recordFailedBystanders(ctx context.Context, failed roster.Ordin
 	return found, r.BeginTransitions(ctx, transitions)
 }
 
-// rememberSigningPod records that a pod was seen to sign. Its signatures can later disappear from the last commits,
-// because the restart of a peer can keep the pod from voting for a while. A node that shares a signer with other nodes
-// is not recorded, because the signatures may be theirs.
+// rememberSigningPod records that a pod was seen to sign. A later restart of one of its peers can keep the pod from
+// voting for a while. The last commits then lack its signatures, and without this record findFailedBystanders would
+// take the pod for faulty.
+//
+// A validator can run several nodes that share one remote signer. Such a node is not recorded, because the signatures
+// may come from the other nodes.
 func (r *Runner) rememberSigningPod(validator *census.Validator) {
 	if validator != nil && validator.SetEntry != nil &&
 		validator.Pod != nil && !validator.SharesSigner {

@@ -9,10 +9,13 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
-// jailDeadlineError returns the error for a restarted node that does not work yet, when that is about to get a
-// validator jailed. Two kinds of validators can be at risk: the validator that runs on the node, and the validators in
-// record.Dependents, whose only connection to the chain goes through the node. The result is nil if no dependent misses
-// blocks and the node's own validator is not in the consensus set.
+// jailDeadlineError returns the error for a restarted node that still does not work shortly before its downtime gets a
+// validator jailed. The node's downtime can affect:
+//   - the validator that runs on the node, if that validator is in the consensus set;
+//   - the validators in record.Dependents, whose only connection to the chain goes through the node, if they are
+//     missing blocks.
+//
+// The result is nil if no validator is affected. record is the restart's entry in the ValidatorNetwork's status.
 //
 // remainingStep describes what the node still has to do, such as "to sync".
 func (r *Runner) jailDeadlineError(snapshot *census.Census, validator *census.Validator, record *v1alpha1.Transition, remainingStep string) error {

@@ -11,9 +11,10 @@ import (
 )
 
 // This file handles the restart of a validator that the quorum needs. The chain halts during such a restart (a
-// "pause"), so the user must allow it with --allow-pause. Two rules differ from other restarts. First, a lasting halt
-// counts as a failure of the new pod, because no other evidence is available. Second, the deadline is a duration and
-// not a block height, because the height does not advance.
+// "pause"), so the user must allow it with --allow-pause. Two rules differ from other restarts:
+//   - If the chain does not resume, the new pod counts as failed. Normally its signatures would decide, but a halted
+//     chain has none to show.
+//   - The deadline is a duration and not a block height, because the height does not advance.
 
 // isOnlyCauseOfHalt reports whether the user has allowed a pause for these restarts, and the other validators that are
 // down could not halt the chain by themselves. If the chain is halted, the restarts are then the only cause. A pod that

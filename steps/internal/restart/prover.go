@@ -28,7 +28,7 @@ import (
 // and has signed new blocks. A pod with a new template must then also stay ready for a trial period. Until then, the
 // ValidatorNetwork's status records the restart as a transition. A census is a snapshot of the pods and the chain.
 
-// ProofOptions adapt a proof to a batch that began on a halted chain.
+// ProofOptions are the options of Prove. They are needed only for a batch that began on a halted chain.
 type ProofOptions struct {
 	// MoreRestarts adds restarts to the batch while the chain is halted.
 	MoreRestarts MoreRestarts
@@ -166,8 +166,10 @@ func (p *prover) checkStartProgress(
 		outcome.WaitingFor = p.Reconnect(ctx, nodeStates, p.unprovenNodes, halted, podActions)
 	}
 	p.makesProgress = progress || p.redials.inProgress
-	// If the batch itself halts the chain, a node that has responded once keeps counting as responding. Otherwise each
-	// failed query would reset the idle time below, and the restart would never be rolled back.
+	// If the batch itself halts the chain, the restart fails once the run has been idle for pauseTimeout (see below).
+	// The run is idle only while all restarted nodes respond. So a node that fails a query now and then would keep
+	// resetting the idle time, and would never be rolled back. To prevent that, a node that has responded once keeps
+	// counting as responding.
 	allResponding = allResponding || p.batchHaltsChain && p.starts.AllResponded(nodeStates, p.unprovenNodes)
 	diagnosis, idle := p.haltMonitor.update(ctx, p.Runner, blockMonitor.IsHaltSuspected(), !allResponding || p.makesProgress)
 	switch {
@@ -220,7 +222,8 @@ func (p *prover) checkSignatures(ctx context.Context, snapshot *census.Census) (
 			return step.PollResult{}, err
 		}
 		waitingFor = append(waitingFor, snapshot.DisplayName(ordinal)+" "+nodeOutcome.WaitingFor)
-		// A validator that was already jailed at its restart has no JailHeight, the height at which it would be jailed.
+		// JailHeight is the height at which the restart would get the validator jailed. If a jailed validator has none,
+		// it was already jailed before its restart.
 		p.allJailedBefore = p.allJailedBefore && record.JailHeight == 0 &&
 			validator != nil && validator.StakingRecord.Status == chain.Jailed
 	}
@@ -264,7 +267,10 @@ func (p *prover) extendBatch(ctx context.Context, podActions *gate.PodActions) e
 	return err
 }
 
-// checkWaitingCanHelp returns an error if waiting longer for a validator would do harm or cannot help.
+// checkWaitingCanHelp returns an error if the wait for a restarted validator must end, for one of these reasons:
+//   - the new pod runs with the wrong consensus key;
+//   - the chain has jailed the validator during the test of a new revision;
+//   - the node still does not work, and a validator is about to be jailed as a result.
 func (r *Runner) checkWaitingCanHelp(snapshot *census.Census, validator *census.Validator, record *v1alpha1.Transition, remainingStep string) error {
 	if validator == nil {
 		return nil
@@ -332,9 +338,11 @@ func (p *prover) needsUpgrade(record *v1alpha1.Transition, nodeState workload.No
 	return traits.IsRestartOrRollback() && p.awaitsUpgrade(nodeState.Pod) || !traits.RestartsAtHalt && p.lagsBehindUpgrade(nodeState)
 }
 
-// checkKubernetesNodesReachable returns an error if a pod is on an unreachable Kubernetes node. During the recovery of
-// a halted chain, which sets options.Abort, it returns nil as long as the other validators have a quorum. The wait then
-// continues, because those validators can resume the chain, and may need to be reconnected first.
+// checkKubernetesNodesReachable returns an error if a pod is on an unreachable Kubernetes node.
+//
+// The recovery of a halted chain, which sets options.Abort, is an exception. If the validators on reachable Kubernetes
+// nodes have a quorum, they can resume the chain without the lost pods. They may need this wait to reconnect them
+// first, so the function returns nil.
 func (p *prover) checkKubernetesNodesReachable(nodeStates *workload.NodeStates) (firstErr error) {
 	var lost roster.Ordinals
 	for _, o := range p.unprovenNodes {
@@ -356,8 +364,9 @@ func (p *prover) lacksPrivateKey(ctx context.Context, ordinal int, pod *corev1.P
 	if !restartOrRotation || !needsPrivateKey || workload.IsReady(pod) {
 		return false
 	}
-	// If the pod does not log which key it has loaded, it may have loaded the key before a user removed it from the
-	// Secret. Do not fail such a pod, because a rollback would delete the pod, and with it the only copy of the key.
+	// Suppose that the pod has loaded the key, and a user has then removed the key from the Secret. The pod now has the
+	// only copy, and a rollback would delete it. If the pod does not log which key it has loaded, that case cannot be
+	// ruled out, so do not report a failure that would lead to a rollback.
 	if transition.CanRollBack(record) && !gate.CanReportKey(pod) {
 		return false
 	}
@@ -384,15 +393,17 @@ func (p *prover) checkWaitOnHaltedChain(ctx context.Context, blockMonitor *step.
 		if resumesDuringHalt || p.IsUpgradeWaiting(ctx, blockMonitor) {
 			return fault.New(fault.TimedOut, "%w: the chain is halted", ErrInconclusive).WithAdvice("find the cause with: %s", remedy.Doctor())
 		}
-	// A node may fail only because its peers have exited. For example, it needs a peer to confirm a rotated key. Unless
-	// its revision may be at fault, further waiting would only prolong the halt.
+	// Other nodes have exited for an upgrade, which may be the only reason why the restarted node fails. For example,
+	// it may need a peer to confirm its rotated key. Its revision has not changed, so the revision is not at fault. End
+	// the wait, because the upgrade needs the lock that this run holds.
 	case !p.hasChangedRevision() && p.hasAnyExitedForUpgrade(ctx, rollout.FutureUpgrades(p.session.Network)):
 		return fault.New(fault.TimedOut, "%w: the chain is halted for an upgrade", ErrInconclusive).Because("%s", podErrors).
 			WithAdvice("%s", p.upgradeAdvice(workload.NodeState{}))
 	case p.failingSince.IsZero():
 		p.failingSince = time.Now()
-	// A pod has been failing for too long. Do not insist on an observed halt: if the restart began on a halted chain,
-	// or halts the chain itself, there may be no node left that could report the halt.
+	// A pod has been failing for too long, and no block is visible. Normally a node must also confirm that the chain is
+	// halted. But there may be no node left to confirm it if the batch began on a halted chain (MoreRestarts is set),
+	// or if the batch halts the chain itself.
 	case time.Since(p.failingSince) > p.Timeouts.TroubleAfter &&
 		(blockMonitor.IsHaltSuspected() || p.options.MoreRestarts != nil || p.batchHaltsChain || p.IsUpgradeWaiting(ctx, blockMonitor)):
 		return fault.New(fault.TimedOut, "%s", podErrors)

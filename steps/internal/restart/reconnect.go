@@ -30,9 +30,10 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
-// This file repairs the connections that restarts have cut. CometBFT resolves its peers' names once, at startup. If a
-// DNS cache answers with the address of a peer's previous pod, the node dials that address forever. The peers cannot
-// dial the node either, because they have its previous address. Only another restart helps.
+// This file repairs the connections that restarts have cut. CometBFT resolves its peers' names only once, at startup.
+// Suppose that nodes A and B restart at about the same time, and get new IP addresses. A DNS cache still answers with
+// B's previous address, so A dials that address forever. B cannot dial A either, because B has A's previous address.
+// Only another restart helps.
 //
 // A node without a connection to the other validators is "cut off". A restart that only makes a node resolve and dial
 // its peers again is a "redial". A transition is the record of an unfinished restart in the ValidatorNetwork's status.
@@ -74,9 +75,9 @@ func (r *Runner) IsReconnecting() bool { return r.redials.inProgress }
 func (r *Runner) RedialedNodes() roster.Ordinals { return slices.Sorted(maps.Keys(r.redials.counts)) }
 
 // Reconnect is called on each poll of a wait for restarted validators. If a node cannot vote because it is cut off,
-// Reconnect adds the node's redial to podActions, which the caller applies after the poll. The candidates are the nodes
-// in the list restarted, the nodes that worked before those restarts, and on a halted chain all nodes. Reconnect
-// chooses one node at a time, because nodes that start together do not find each other.
+// Reconnect adds the node's redial to podActions, which the caller applies after the poll. On a halted chain, any node
+// may be redialed. On a running chain, a node must be in the argument restarted, or must have worked before those
+// restarts. Reconnect chooses one node at a time, because nodes that start together do not find each other.
 //
 // It works even if the chain cannot be queried, and returns a note for the progress log. Call ReconnectOthers after the
 // wait.
@@ -102,8 +103,8 @@ func (r *Runner) Reconnect(
 	if len(groups) == 0 || guardswitch.DisabledByTest("reconnect") {
 		return ""
 	}
-	// A crashing node may be the only link between the groups. Once that node is fixed, a redial on one side of the
-	// link is enough, so the largest group is not restarted. The groups are sorted by size, so that group is the last.
+	// Suppose that two groups were connected only through one node, which now crashes. Once that node is fixed, a
+	// redial in one of the groups is enough to join them. So spare the largest group, which is the last in the list.
 	if halted && len(groups) > 1 && hasFailingNode(pods, peers) {
 		groups = groups[:len(groups)-1]
 	}
@@ -113,8 +114,9 @@ func (r *Runner) Reconnect(
 		return note
 	}
 	note = r.session.Layout.Name(chosen) + " has no connection to the other validators"
-	// On a running chain, a node's first redial need not wait for all DNS caches to expire. It is enough that one peer
-	// outside its group has a pod that is older than DNSCacheTime.
+	// A redial normally waits until no DNS cache can have an outdated address. A node's first redial on a running chain
+	// need not wait if a node outside its group has a pod older than DNSCacheTime. The caches have the right address of
+	// that pod, and one connection is enough.
 	hasLongRunningPeer := slices.ContainsFunc(slices.Collect(maps.Keys(peers)), func(o int) bool {
 		return !group.Has(o) && r.session.Now().Sub(nodeStates.ByOrdinal[o].Pod.CreationTimestamp.Time) >= DNSCacheTime
 	})
@@ -244,8 +246,8 @@ func (r *Runner) chooseRedial(
 				if !mayRestart(ordinal) || r.redials.counts[ordinal] != attempt {
 					continue
 				}
-				// A redial is useless if every node that this node could dial still has a connection to its node ID,
-				// and would reject it as a duplicate.
+				// CometBFT rejects a second connection from the same node ID. If every possible peer still has an old
+				// connection to this node's ID, all of them would reject the new pod, so a redial is useless.
 				if cause := census.ExplainDuplicateNodeID(nodeStates, peers, ordinal); cause != "" &&
 					len(peers.StaleConnectionsTo(ordinal)) >= len(peers)-len(group) {
 					note = r.session.Layout.Name(ordinal) + " is not restarted: " + cause
@@ -276,8 +278,8 @@ func (r *Runner) checkRedialPossible(ctx context.Context, nodeStates *workload.N
 		return fault.New(fault.Refused, "its StatefulSet would meanwhile give the previous revision to every lost pod")
 	}
 	return precondition.CheckAll(ctx, precondition.Subject{
-		Session: r.session, Ordinal: ordinal, Purpose: precondition.Reconnect, Action: precondition.Replace, NodeStates: nodeStates, Revision: nodeState.PodRevision,
-		PlannedTransition: cmp.Or(record, r.redialTransition(nodeState)),
+		Session: r.session, Ordinal: ordinal, Purpose: precondition.Reconnect, Action: precondition.Replace,
+		NodeStates: nodeStates, Revision: nodeState.PodRevision, PlannedTransition: cmp.Or(record, r.redialTransition(nodeState)),
 	})
 }
 
@@ -297,8 +299,9 @@ func redialRequest(nodeStates *workload.NodeStates, ordinal int, decidedAt time.
 	return gate.StopRequest{Purpose: precondition.Reconnect, Deletions: []gate.PodDeletion{replacement}, NodeStates: nodeStates, QuorumCheckedAt: decidedAt}
 }
 
-// wasEditedDuringUpgrade reports whether a validator with an unfinished upgrade has a pod template that no working pod
-// runs. Its StatefulSet can create pods only from that template, so the edit must be reverted before a redial.
+// wasEditedDuringUpgrade reports whether a validator's pod template seems to have been edited during its unfinished
+// upgrade. The sign of such an edit is that no working pod runs the template. A redial must keep the pod's revision,
+// but the StatefulSet would create the new pod from the edited template. So redial reverts the edit first.
 func (r *Runner) wasEditedDuringUpgrade(nodeStates *workload.NodeStates, ordinal int) bool {
 	for _, other := range nodeStates.ByOrdinal {
 		if other.Pod != nil && other.PodRevision == nodeStates.ByOrdinal[ordinal].TemplateRevision && !workload.IsCrashLooping(other.Pod) {
@@ -375,9 +378,12 @@ func (r *Runner) ReconnectOthers(ctx context.Context) error {
 	}
 }
 
-// stallIfStillCutOff returns cause. If this run resumes the restarts or rollbacks of an earlier run, and their nodes
-// stay cut off after all redials, it first wraps cause to mark them as stalled, which means that they need a user.
-// Otherwise each further run would restart the nodes again, and hold the network's lock, which the user's fix needs.
+// stallIfStillCutOff returns cause, the error of a wait. In one case, it wraps cause to mark the restarts as stalled,
+// which means that they need a user.
+//
+// Suppose that this run resumes the restarts or rollbacks of an earlier run, and the nodes are still cut off after
+// MaxRedials redials. Without the mark, the next run would resume the restarts and redial the nodes again, and so would
+// every run after it. Each of those runs would hold the network's lock, which the user needs to fix the problem.
 func (r *Runner) stallIfStillCutOff(unproven roster.Ordinals, cause error) error {
 	exhausted := len(r.redials.cutOffSince) > 0 && !r.redials.inProgress &&
 		slices.Contains(slices.Collect(maps.Values(r.redials.counts)), MaxRedials)

@@ -28,9 +28,9 @@ var ErrRolledBack = errors.New("was rolled back")
 // ValidatorNetwork's status (as a "transition"), replaces the pods, and waits until the new pods sign (the "proof"). If
 // a pod does not sign with a new revision, it is rolled back.
 //
-// Restart skips a validator whose pod could not be deleted soon after the quorum check, for example because of a
-// network outage: the chain may have come to need that validator. moreRestarts is nil unless the batch was chosen on a
-// halted chain.
+// The quorum check is valid only for a short time, because another validator may fail after it. If a pod cannot be
+// deleted in that time, for example because the API server is unreachable, Restart skips its validator. moreRestarts is
+// nil unless the batch was chosen on a halted chain.
 func (r *Runner) Restart(ctx context.Context, batch map[int]*v1alpha1.Transition, moreRestarts MoreRestarts) (skipped roster.Ordinals, err error) {
 	chainHalted := moreRestarts != nil
 	deleted, skipped, err := r.replacePods(ctx, batch, chainHalted)
@@ -40,9 +40,10 @@ func (r *Runner) Restart(ctx context.Context, batch map[int]*v1alpha1.Transition
 	return skipped, cmp.Or(r.VerifyOrRollBack(ctx, deleted, moreRestarts), err)
 }
 
-// MoreRestarts returns further restarts for a batch that began on a halted chain. Some nodes may crash only once the
-// batch lets consensus advance, and the chain may then be unable to produce a block without them. Their restarts
-// therefore join the batch while the chain is halted.
+// MoreRestarts returns further restarts for a batch that began on a halted chain. Suppose that the batch restarts two
+// validators, which lets consensus advance, and a third validator crashes only at that point. The chain may be unable
+// to produce a block without the third validator, so the wait for the batch would never succeed. The third restart
+// therefore joins the batch while the chain is halted.
 type MoreRestarts func(context.Context) (map[int]*v1alpha1.Transition, error)
 
 // replacePods records the transitions of a batch, and deletes its pods. It skips the nodes whose safety checks have
@@ -58,12 +59,14 @@ func (r *Runner) replacePods(ctx context.Context, batch map[int]*v1alpha1.Transi
 		request.IsHaltEnding = r.HaltEndDetector(r.LastCensus, ordinals)
 	}
 	err = r.Stop(ctx, request)
-	// Baselines has advice only if a node that was restarted earlier in this batch has lost its data.
+	// Baselines detects a node that has lost its chain data in a restart. It returns advice only for that error, which
+	// here concerns a node that was restarted earlier in this batch.
 	if advice := r.Baselines.AdviceFor(err); !advice.IsEmpty() {
 		skipped, dropErr := r.DropUnstartedTransitions(ctx, ordinals)
 		stall := step.NeedsUser(ordinals.Without(skipped), fault.New(fault.TimedOut, "%w", err).WithAdvice("%s", advice))
-		// Store now that these nodes need a user (a "stall"). If they were meant to join a batch in progress (see
-		// MoreRestarts), the run does not end here, but continues with that batch's rollback.
+		// Record in the status now that these nodes need a user (a "stall"), because the run may not end with this
+		// error. If the nodes were meant to join a batch in progress (see MoreRestarts), the run goes on to roll back
+		// that batch.
 		return nil, nil, cmp.Or(dropErr, r.session.StoreStalls(ctx, stall))
 	}
 	if refused := gate.RefusalsIn(err); refused != nil || errors.Is(err, workload.ErrChecksExpired) {
@@ -136,8 +139,9 @@ func (r *Runner) verifyOrRollBackGroup(ctx context.Context, ordinals roster.Ordi
 }
 
 // mustContinueRollout reports whether a revision must reach the other validators, although one node has rejected the
-// revision's settings and runs with its previous settings. That is the case if the revision removes a halt height,
-// because the other validators would stop at that height.
+// revision's settings and runs with its previous settings. That is the case if the revision removes a halt height, the
+// height at which a node stops for an upgrade. If the rollout ended here, the other validators would keep the setting,
+// and would stop at that height.
 func (r *Runner) mustContinueRollout(cause error) bool {
 	return errors.Is(cause, gate.ErrPreviousSettings) && r.LastCensus != nil &&
 		plan.PendingHaltHeight(r.session.Network, r.LastCensus, r.session.DesiredValidators).IsRemoval()
@@ -226,8 +230,8 @@ func (r *Runner) CompleteTransitions(ctx context.Context, ordinals roster.Ordina
 				network.FailRollout(vnet, record.ToRevision)
 			case roster.IsFollower(ordinal):
 				network.MarkRevisionProvenOnFollower(vnet, record.ToRevision)
-			// Only a validator that signs proves the revision. The power in the status is not enough to tell, because
-			// the validator may have been jailed since it was recorded.
+			// Only a validator that signs proves that the revision works. The voting power in the status may be
+			// outdated, for example after a jailing, so also check the latest snapshot of the consensus set.
 			case network.RosterEntryOf(vnet, ordinal).Power > 0 && !r.isOutsideConsensusSet(ordinal):
 				network.MarkRevisionProven(vnet, record.ToRevision)
 			}

@@ -49,8 +49,9 @@ func (r *Runner) rollbackObstacle(ctx context.Context, nodeStates *workload.Node
 }
 
 // onlyAddsWorkingHaltHeight reports whether a restart only adds a halt height (the height at which the node stops for
-// an upgrade), and another validator already signs with that setting. The setting is then not why the node fails. A
-// rollback would do harm, because the node would run past that height with the previous binary.
+// an upgrade), and another validator already signs with that setting. If so, the setting is not why the node fails, and
+// a rollback would not help. The rollback would even do harm: it would remove the halt height, so the node would
+// continue past the upgrade with the old binary.
 func (r *Runner) onlyAddsWorkingHaltHeight(ctx context.Context, nodeStates *workload.NodeStates, ordinal int) bool {
 	record, nodeState := r.PendingTransition(ordinal), nodeStates.ByOrdinal[ordinal]
 	signsWithHaltHeight := func(validator census.Validator) bool {
@@ -165,8 +166,11 @@ func (r *Runner) rollBackAndVerify(ctx context.Context, nodeStates *workload.Nod
 	return proven, nil
 }
 
-// mayStillAvoidJail reports whether any of the validators runs the failed revision again (FromRevision of its
-// rollback), and the running chain has not yet reached the height at which it is jailed.
+// mayStillAvoidJail reports whether another attempt at the rollback could save a validator from being jailed. That
+// requires all of the following:
+//   - the validator's pod has the failed revision again (FromRevision of its rollback);
+//   - the chain is running;
+//   - the chain has not reached the height at which the validator is jailed.
 func (r *Runner) mayStillAvoidJail(ordinals roster.Ordinals) bool {
 	return r.LastCensus != nil && !r.LastCensus.IsHalted() && slices.ContainsFunc(ordinals, func(o int) bool {
 		record := r.PendingTransition(o)
@@ -177,8 +181,9 @@ func (r *Runner) mayStillAvoidJail(ordinals roster.Ordinals) bool {
 // stallRollback completes the successful rollbacks of a batch, and marks the others as needing manual intervention.
 // rollbackErr is the error of the rollback, and cause is the error that made the rollback necessary.
 func (r *Runner) stallRollback(ctx context.Context, batch, proven roster.Ordinals, rollbackErr, cause error) error {
-	// A node that still signs with the failed revision was not rolled back, because the quorum needs it. Cancel its
-	// rollback, which would otherwise block the operation that fixes the other nodes.
+	// A node that still signs with the failed revision was not rolled back, because the quorum needs it. If other nodes
+	// of the batch are still broken, the user must run an operation to fix them, and this node's pending rollback would
+	// block that operation. So cancel this node's rollback.
 	stillWorking := slices.DeleteFunc(batch.Without(proven), func(o int) bool { return !r.isWorking(o) })
 	if len(stillWorking) > 0 && len(batch.Without(proven.Union(stillWorking))) > 0 {
 		dropped, err := r.DropUnstartedTransitions(ctx, stillWorking)
@@ -210,8 +215,8 @@ func (r *Runner) predatesUpgradeAdvice(ordinal int, height int64) remedy.Advice 
 // revertRetries is how often a rollback repeats a failed request, once a second.
 const revertRetries = 10
 
-// revertWithRetries calls RevertPods, and retries within this process. A retry of the whole Job or Workflow has a
-// back-off that could last until the validator is jailed.
+// revertWithRetries calls RevertPods, and retries within this process. If the process failed instead, its Job or
+// Workflow would be retried only after a back-off, and the validator could be jailed in that time.
 func (r *Runner) revertWithRetries(ctx context.Context, ordinals roster.Ordinals) error {
 	return retry.Do(ctx, retry.WithMaxRetries(revertRetries, retry.NewConstant(time.Second)), func(ctx context.Context) error {
 		err := r.RevertPods(ctx, ordinals)

@@ -26,8 +26,8 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
-// This file implements the trial period of a restarted node: after its first signatures, the new pod must stay ready
-// and must not exit. That catches faults that appear late, such as a wrong liveness probe.
+// This file implements the trial period ("trial") of a restarted node: after its first signatures, the new pod must
+// stay ready and must not exit. That catches faults that appear late, such as a wrong liveness probe.
 //
 // The restart's record in the ValidatorNetwork's status (its "transition") holds the trial's length, and the jail
 // deadline (JailHeight). The validator must sign again before that height, if necessary after a rollback, or it is
@@ -56,8 +56,9 @@ func SetTrialPeriod(ctx context.Context, session *step.Session, nodeStates *work
 	} else if err != nil {
 		return err
 	}
-	// Allow time for a changed probe to fail, and for the termination grace period after that. A shell that ignores
-	// SIGTERM keeps its node signing for the whole grace period.
+	// Suppose that the new liveness probe is wrong. It takes some time to fail, and the kubelet then sends SIGTERM. If
+	// the node was started by a shell that ignores SIGTERM, it keeps signing until the termination grace period has
+	// ended. So the trial must cover the time for the probe and the grace period.
 	if probeTime := restartcheck.TimeToVerifyProbes(previous, next); probeTime > 0 {
 		record.TrialSeconds = max(record.TrialSeconds, int32(min((probeTime+plan.PodGracePeriod(next)+statusDelay).Seconds(), math.MaxInt32)))
 	}
@@ -68,8 +69,8 @@ func SetTrialPeriod(ctx context.Context, session *step.Session, nodeStates *work
 type syncedPod struct {
 	pod             types.UID
 	exitsBeforeSync int32 // tolerated container exits: a node can exit while its peers or its signer are not up yet
-	// transition is the record of the pod's restart. RecheckTrials needs the record after it has been removed from the
-	// status.
+	// transition is the record of the pod's restart. It is kept here for RecheckTrials, which runs after the record has
+	// been removed from the status.
 	transition *v1alpha1.Transition
 }
 
@@ -118,10 +119,13 @@ func (r *Runner) RecheckTrials(ctx context.Context, snapshot *census.Census) err
 	return nil
 }
 
-// checkTrialPeriod describes what a node still has to do. remainingStep is that description without the trial, such as
-// "to sync", and is returned unchanged unless it is empty. Otherwise the node signs, and only the rest of its trial
-// remains. While the validator signs during its trial, its jail deadline is cleared. It gets a new deadline if it stops
-// signing.
+// checkTrialPeriod describes what a node still has to do, including its trial. The argument remainingStep is that
+// description without the trial:
+//   - If remainingStep is not empty, such as "to sync", it is returned unchanged.
+//   - If it is empty, the node signs. The result then describes the trial, and is empty once the trial is over.
+//
+// The function also updates the jail deadline. A validator that signs is in no danger, so its deadline is cleared. It
+// gets a new deadline if it stops signing during the trial.
 func (p *prover) checkTrialPeriod(ctx context.Context, snapshot *census.Census, ordinal int, remainingStep string) (string, error) {
 	record, validator, pod := p.PendingTransition(ordinal), snapshot.Get(ordinal), snapshot.NodeStates.ByOrdinal[ordinal].Pod
 	if !transition.TraitsOf(record).IsRollingRestart || record.TrialSeconds == 0 || validator == nil {
@@ -144,7 +148,8 @@ func (p *prover) checkTrialPeriod(ctx context.Context, snapshot *census.Census, 
 	if !workload.IsReady(pod) || p.session.Now().Sub(workload.ReadyCondition(pod).LastTransitionTime.Time) >= trialLength {
 		return "", nil
 	}
-	// A pod whose readiness keeps changing must not extend the wait forever.
+	// The wait is extended until trialEnd. Set that time only once for each node, so that a pod whose readiness keeps
+	// changing cannot extend the wait forever.
 	if !p.nodesInTrial.Has(ordinal) {
 		p.nodesInTrial, p.trialEnd = p.nodesInTrial.Union(thisNode), time.Now().Add(trialLength)
 	}
@@ -156,9 +161,10 @@ func (p *prover) checkTrialPeriod(ctx context.Context, snapshot *census.Census, 
 	return remainingStep, p.EditTransitions(ctx, thisNode, func(record *v1alpha1.Transition) { record.JailHeight = 0 })
 }
 
-// setMissingJailDeadline handles a validator that was not signing before its restart, and so got no jail deadline. It sets the
-// deadline once the node has synced or fails to start. From then on, the node has no reason to need more time, and a
-// rollback could still prevent the jailing.
+// setMissingJailDeadline handles a validator that was not signing before its restart, and so got no jail deadline. Such
+// a node may need a long time to sync, and must not be rolled back for that. Once it has synced, or fails to start,
+// more time will not help, but a rollback could still prevent the jailing. So the function sets the deadline at that
+// point.
 func (r *Runner) setMissingJailDeadline(ctx context.Context, snapshot *census.Census, validator *census.Validator, record *v1alpha1.Transition) error {
 	if record.JailHeight > 0 || record.Pause ||
 		!transition.IsRestartWithRollback(record) || guardswitch.DisabledByTest("late-deadline") {

@@ -49,8 +49,9 @@ func (r *Runner) IsUpgradeWaiting(ctx context.Context, blockMonitor *step.BlockM
 	}
 	upgrades := rollout.FutureUpgrades(vnet)
 	if hasSnapshot && !r.LastCensus.IsHalted() {
-		// Ignore halt heights that the chain has not reached. The rolling restart that sets a halt height stops block
-		// proposers, and the wait for an absent proposer can look like a halt.
+		// Ignore upgrades whose halt height the chain has not reached. Before an upgrade, a rolling restart sets that
+		// height on each validator. If the restarting validator is the next proposer, the next block is late. That
+		// delay can look like a halt, but the upgrade is not due yet.
 		upgrades = slices.DeleteFunc(upgrades, func(entry v1alpha1.UpgradeSpec) bool { return entry.HaltHeight > r.LastCensus.Height+1 })
 	}
 	haltedForUpgrade := len(upgrades) > 0 && blockMonitor.IsHaltSuspected()
@@ -58,8 +59,8 @@ func (r *Runner) IsUpgradeWaiting(ctx context.Context, blockMonitor *step.BlockM
 }
 
 // hasAnyExitedForUpgrade reports whether a node has exited at the height of one of the upgrades, or of an upgrade that
-// is not in spec.upgrades yet. The exit is the only evidence then, because such a node cannot report that the chain is
-// halted.
+// is not in spec.upgrades yet. A node that has exited cannot report that the chain is halted, so its exit may be the
+// only evidence.
 func (r *Runner) hasAnyExitedForUpgrade(ctx context.Context, upgrades []v1alpha1.UpgradeSpec) bool {
 	nodeStates, err := r.session.Workload.List(ctx)
 	if err != nil || guardswitch.DisabledByTest("yield-to-exited-nodes") {
@@ -85,9 +86,9 @@ func HasExitedForUpgrade(pod *corev1.Pod, upgrades []v1alpha1.UpgradeSpec) bool 
 	})
 }
 
-// awaitsUpgrade reports whether a pod's node has exited for an upgrade that has not started. An upgrade without an
-// entry in spec.upgrades counts too, unless the node has exited below the chain's height: such a node is replaying old
-// blocks, and has reached a past upgrade.
+// awaitsUpgrade reports whether a pod's node has exited for an upgrade that has not started. The upgrade need not have
+// an entry in spec.upgrades. Without an entry, the node must have exited at or above the chain's height. A node that
+// exits at a lower height is replaying old blocks, and has reached a past upgrade.
 func (r *Runner) awaitsUpgrade(pod *corev1.Pod) bool {
 	vnet := r.session.Network
 	upgrades := rollout.FutureUpgrades(vnet)
@@ -101,8 +102,8 @@ func (r *Runner) awaitsUpgrade(pod *corev1.Pod) bool {
 }
 
 // hasMissedUpgrade reports whether a pod's node has exited for an upgrade, and the ValidatorNetwork has the condition
-// UpgradeUnprepared. Unlike awaitsUpgrade, it accepts an exit below the chain's height, because validators outside this
-// network may have continued the chain since the upgrade.
+// UpgradeUnprepared. Unlike awaitsUpgrade, it also counts an exit below the chain's height. For example, this network's
+// nodes exit at height 100, while the chain's other validators upgrade in time and are now at height 150.
 func (r *Runner) hasMissedUpgrade(pod *corev1.Pod) bool {
 	exit := workload.LastExit(pod)
 	return exit != nil && nodelog.LastMessage(exit.Message, nodelog.UpgradeNeeded).Height > 0 && r.upgradeUnpreparedCondition() != nil

@@ -29,9 +29,11 @@ const (
 	txDropped   chain.TxState = "in no mempool"
 )
 
-// queryOutcome returns the state of a validator's in-flight transaction. It returns a final state only once the
-// validator's staking record is at least as recent as that state, because the caller's next decision is based on the
-// staking record.
+// queryOutcome returns the state of a validator's in-flight transaction.
+//
+// The caller bases its next decision on the validator's staking record, which may come from a node that lags. For
+// example, a stake is included at height 100, but the record is from height 99 and shows no stake. In such a case,
+// queryOutcome returns a Transient error instead of the final state.
 func queryOutcome(ctx context.Context, session *step.Session, ordinal int) (chain.TxOutcome, error) {
 	entry := network.RosterEntryOf(session.Network, ordinal)
 	if strings.EqualFold(session.Network.Annotations[network.ForgetTxAnnotation], entry.InFlight.Hash) {
@@ -58,9 +60,9 @@ func queryOutcome(ctx context.Context, session *step.Session, ordinal int) (chai
 	return result, nil
 }
 
-// showsEffect reports whether a staking record shows the effect of a transaction. It is for chains without account
-// sequences, on which a used sequence cannot show that a transaction was included. None of those chains supports key
-// rotation.
+// showsEffect reports whether a staking record shows the effect of a transaction. Normally the account's sequence
+// number shows whether a transaction was included. This function is for chains that have no such number. It returns
+// false for a key rotation, which none of those chains supports.
 func showsEffect(record chain.StakingRecord, kind v1alpha1.TxKind) bool {
 	if kind == v1alpha1.TxUnstake {
 		return !census.Validator{StakingRecord: record}.IsStaked()
@@ -119,9 +121,10 @@ func AwaitInFlight(ctx context.Context, session *step.Session) error {
 	return awaitAll(ctx, session, planning)
 }
 
-// AwaitInFlightUnlessHalted is AwaitInFlight for the step that plans a run. It does not wait on a halted chain,
-// because such a chain includes no transaction, and this run may be about to repair it. A run that resumes earlier
-// work waits, but does not fail on a pending transaction, because its plan was accepted before.
+// AwaitInFlightUnlessHalted is AwaitInFlight for the step that plans a run. It differs in two ways:
+//   - It does not wait on a halted chain. Such a chain includes no transaction, and this run may be about to repair it.
+//   - If the run only resumes earlier work, an overdue transaction is not an error, because the plan for that work was
+//     already accepted.
 func AwaitInFlightUnlessHalted(ctx context.Context, session *step.Session) error {
 	const planning = true
 	return awaitAll(ctx, session, planning)
@@ -191,7 +194,8 @@ func awaitOutcome(ctx context.Context, session *step.Session, ordinal int, unles
 				end = waitHalted
 			case err != nil:
 				return step.PollResult{}, err
-			case tx.Expires && blockMonitor.IsIdle(): // the chain waits for a transaction, so no mempool has this one
+			// An idle chain produces a block as soon as a mempool has a transaction. So no mempool has this transaction.
+			case tx.Expires && blockMonitor.IsIdle():
 				result.State = txDropped
 			case !tx.Expires && (result.Height >= tx.Until || blockMonitor.IsIdle()):
 				end = waitOverdue

@@ -36,9 +36,9 @@ func (l *commitLag) mustWait(snapshot *census.Census) bool {
 	return snapshot.Height < l.startHeight+lagBlocks
 }
 
-// isSigningAboutToChange reports whether the commits are about to show a change for a validator. There are two cases.
-// The validator counts as not signing, but has voted again. Or it counts as signing, but its node seems down or has
-// just restarted.
+// isSigningAboutToChange reports whether the commits are about to show a change for a validator. There are two cases:
+//   - The validator counts as not signing, but has voted again.
+//   - The validator counts as signing, but its node seems down or has just restarted.
 func isSigningAboutToChange(snapshot *census.Census, validator census.Validator) bool {
 	if !snapshot.CountsAsLive(validator.Identity.Address) {
 		return snapshot.SigningStreak(validator.Identity.Address) > 0 || snapshot.OutageWouldCostSignatures(validator)

@@ -32,14 +32,14 @@ const (
 var errNoKeys = errors.New("its keys cannot be read")
 
 // Preview runs the chain adapter's checks on the transactions of a plan, without sending them. It returns, by the
-// validator's ordinal, the errors that will persist. An obstacle that may end before the operation does, and a check
-// that gets no response, are added to the plan's warnings instead. syncTimeout is how long the operation may wait for
-// nodes to sync before its first transaction.
+// validator's ordinal, the errors that will persist. Two kinds of errors are only added to the plan's warnings: a
+// temporary obstacle that may be gone before the operation ends, and a check that gets no response. syncTimeout is how
+// long the operation may wait for nodes to sync before its first transaction.
 func Preview(
 	ctx context.Context, session *step.Session, snapshot *census.Census, runPlan *plan.Plan, syncTimeout time.Duration,
 ) (refused map[int]error) {
-	// Skip the checks on a halted chain. No transaction is sent to it, and the checks would delay the start of missing
-	// pods.
+	// Skip the checks on a halted chain. The operation sends no transaction to such a chain, but it may start missing
+	// pods that resume the chain, and the checks would delay that.
 	if snapshot.IsHalted() {
 		return nil
 	}

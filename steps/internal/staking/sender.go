@@ -36,9 +36,10 @@ type Sender struct {
 	// openWrite is the write that still accepts transactions. newestWrite is the write that was started last. Both may
 	// be nil.
 	openWrite, newestWrite *rosterWrite
-	// inFlightAfterClose has an entry, by ordinal, for each transaction that is no longer pending. Close stores the entry's
-	// value as the validator's in-flight transaction. The value is nil, or an earlier transaction that may still be
-	// included.
+	// inFlightAfterClose holds the changes that Close makes to status.roster. It has an entry, by ordinal, for each
+	// validator whose transaction from this Sender is no longer pending. The value replaces that transaction in the
+	// status. It is normally nil. But if an earlier run has sent a transaction that may still be included, the value is
+	// that earlier transaction.
 	inFlightAfterClose map[int]*v1alpha1.InFlightTx
 }
 
@@ -79,9 +80,9 @@ func (sender *Sender) origin(ordinal int, kind v1alpha1.TxKind) chain.Origin {
 	origin.OnSettled = func(final bool) {
 		sender.mu.Lock()
 		defer sender.mu.Unlock()
-		// This transaction may repeat the pending transaction of an earlier run. final is true if this transaction was
-		// included or its account sequence was used. Otherwise the earlier transaction may still be included, so it
-		// stays recorded.
+		// An earlier run may have sent the same change (earlierTx), which is still pending. final is true if the new
+		// transaction was included, or its account sequence was used; earlierTx can then be forgotten. If final is
+		// false, earlierTx may still be included, so Close must record it again.
 		if final {
 			earlierTx = nil
 		}

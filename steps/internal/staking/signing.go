@@ -145,8 +145,8 @@ func AcceptSignedTx(ctx context.Context, session *step.Session, keysByOrdinal ma
 }
 
 // requireMatchingRun returns an error unless this run has the operation, the arguments and the consensus key for which
-// the transaction was prepared. A different run might never need the transaction, and would then succeed without
-// sending it.
+// the transaction was prepared. For example, a user might pass a signed stake transaction to a scale-down. That run
+// would never need the transaction, and would report success without having sent it.
 func requireMatchingRun(session *step.Session, prepared *v1alpha1.PreparedTx, validatorKeys keys.Validator) error {
 	op, name := operation.Get(prepared.Operation), session.Common.SignedTx.Validator
 	countDiffers := op.TargetsCount() && int(prepared.Validators) != len(session.DesiredValidators)

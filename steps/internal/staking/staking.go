@@ -95,10 +95,13 @@ func NextBatch(
 	return batch, err
 }
 
-// chooseWithConfirmedPower calls choose, and guards against validators whose votes are often late. Such a validator
-// counts as signing for a few blocks after it has stopped. If any of them is missing from the last commits, choose is
-// called again without their power, which can make the batch smaller. If that second call refuses the batch, the result
-// is a wait and not a failure: within a few blocks, those validators either sign or count as not signing.
+// chooseWithConfirmedPower calls choose, and guards against validators whose votes are often late.
+//
+// Such a validator is often missing from a commit although it works. So when it really stops, it still counts as
+// signing for a few blocks, and a batch could rely on power that is gone. If such a validator is missing from the last
+// commits, this function therefore calls choose again without its power, which can make the batch smaller. If that
+// second call refuses the batch, the result is a wait and not a failure, because the next few blocks show whether the
+// validator has stopped.
 func chooseWithConfirmedPower(snapshot *census.Census, choose func(*census.Census) (BatchChoice, error)) (BatchChoice, error) {
 	choice, err := choose(snapshot)
 	confirmed := snapshot.WithConfirmedPower()
@@ -196,8 +199,9 @@ func sendOne(ctx context.Context, sender *Sender, action BatchAction, validator 
 			WithAdvice("%s when the cluster responds", remedy.RunCommandAgain)
 	}
 	validatorKeys, err := SigningKeys(ctx, session, withRecordedOperator(validatorKeys, validator))
-	// A missing operator key is tolerated for a tombstoned validator. Its staking record does not show whether it
-	// still has a stake, so only the adapter can find out whether a transaction, and the key, are needed.
+	// A missing operator key is tolerated for a tombstoned validator. Its staking record does not show whether any
+	// stake is left to withdraw. Only the adapter can find that out, and if no stake is left, the adapter needs neither
+	// a transaction nor the key.
 	if err != nil && (validator.StakingRecord.Status != chain.Tombstoned || !errors.Is(err, census.ErrNoOperatorKey)) {
 		return chain.Receipt{}, err
 	}

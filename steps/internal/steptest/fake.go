@@ -85,8 +85,8 @@ type Fake struct {
 	Validators []*Validator
 	Kube       *fake.Clientset
 
-	// LastBlock is the height at which the chain stops producing blocks, or 0 if it never stops. The chain is then
-	// halted, or only waits for a transaction if IsIdle is true.
+	// LastBlock is the height at which the chain stops producing blocks, or 0 if it never stops. If IsIdle is false,
+	// the stopped chain is halted. If IsIdle is true, the chain only waits for a transaction.
 	LastBlock int64
 	IsIdle    bool
 	// BlocksUntilJail is the number of blocks that each validator may miss before it is jailed.
