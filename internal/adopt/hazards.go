@@ -82,7 +82,7 @@ func (a *adoption) checkRecoveryHazards(ctx context.Context) {
 // checkRestarts runs the checks that precede every restart, and warns about each node that might not start again.
 func (a *adoption) checkRestarts(ctx context.Context) {
 	workloads := a.workloads
-	if workloads.MightHideCosmovisor(workloads.ExpectedValidators()) {
+	if workloads.IsCosmovisorUncertain(workloads.ExpectedValidators()) {
 		a.warn("a node sets DAEMON_NAME, but its command does not show Cosmovisor, so an upgrade without a new image raises an alert",
 			remedy.Text("if a script starts Cosmovisor, set spec.workload.cosmovisor to true after the adoption"))
 	}

@@ -178,7 +178,7 @@ func (f *Facts) adviseFailedRun() []Advice {
 	interrupted := stalled.Reason == fault.Transient.String() || stalled.Reason == fault.Unexpected.String()
 	storedAdvice := network.AdviceFromMessage(f.Network, op.Message)
 	if !interrupted && (storedAdvice.HasCommandLine() || operation.Get(op.Type).Restarts) {
-		advice.Command = cmp.Or(f.CommandContext.Line(storedAdvice.OnlyCommandLine()), advice.Command)
+		advice.Command = cmp.Or(f.CommandContext.Line(storedAdvice.SoleCommandLine()), advice.Command)
 	} else if interrupted || stalled.Reason == fault.TimedOut.String() {
 		advice.Reason += " Run it again to resume."
 		advice.Command = cmp.Or(f.CommandContext.Line(plan.RetryCommand(op, roster.LayoutOf(f.Network))), advice.Command)

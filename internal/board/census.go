@@ -62,7 +62,7 @@ func (f *Facts) partialCensus() *census.Census {
 // is ready. A failing pod normally takes precedence over that finding, because the board has read the pod more recently. The exception
 // is a finding that the node has diverged from the chain.
 func (f *Facts) findProblem(v verdict.Validator) census.Finding {
-	subject := census.FindingSubject{Network: f.Network, Order: roster.LayoutOf(f.Network), Ordinal: v.Ordinal, Pod: f.Pods[v.Ordinal]}
+	subject := census.FindingSubject{Network: f.Network, Layout: roster.LayoutOf(f.Network), Ordinal: v.Ordinal, Pod: f.Pods[v.Ordinal]}
 	fromFullCensus := f.FullVerdict.Get(v.Ordinal)
 	stateUnchanged := fromFullCensus.SigningState == v.SigningState
 	fromPod, podFails := f.podFinding(subject, v)

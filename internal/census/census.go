@@ -72,9 +72,9 @@ type Validator struct {
 	IsExcludedFromSet bool
 	// SharesSigner is true if other nodes sign for the same validator.
 	SharesSigner bool
-	// KeySupplied concerns a validator whose move to another cluster has stalled, because its private key was missing
+	// HasSuppliedKey concerns a validator whose move to another cluster has stalled, because its private key was missing
 	// in that cluster. It is true once a user has put the key into the Secret there.
-	KeySupplied bool
+	HasSuppliedKey bool
 	// KeyMismatch is empty if the validator's Secret holds the right key; see v1alpha1.RosterEntry.KeyMismatch. It is
 	// copied from the roster, and RefreshKeyMismatches updates it.
 	KeyMismatch string
@@ -359,7 +359,7 @@ func (col *Collector) observe(ctx context.Context, census *Census, options Optio
 	if err := col.checkChainHeight(census); err != nil {
 		return err
 	}
-	if err := col.requireHeadOnCurrentHistory(census); err != nil {
+	if err := col.checkNoLeftoverNodeAhead(census); err != nil {
 		return err
 	}
 	if err := col.readConsensus(ctx, census, options); err != nil {

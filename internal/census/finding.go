@@ -60,7 +60,7 @@ func MostImportantFinding(findings []Finding) Finding {
 // FindingSubject is the chain node that a finding is about.
 type FindingSubject struct {
 	Network *v1alpha1.ValidatorNetwork
-	Order   roster.Layout // the names, workloads and clusters of the network's nodes
+	Layout  roster.Layout // the names, workloads and clusters of the network's nodes
 	Ordinal int           // the node's number in the network
 	Pod     *corev1.Pod   // may be nil
 	Halted  bool          // whether the chain is halted
@@ -89,23 +89,23 @@ func (s FindingSubject) StakeFinding(status chain.Status) Finding {
 	return s.Finding(Verdict{Inactive, reason, message})
 }
 
-func (s FindingSubject) name() string { return s.Order.Name(s.Ordinal) }
+func (s FindingSubject) name() string { return s.Layout.Name(s.Ordinal) }
 
 func (s FindingSubject) podName() string {
-	if s.Pod != nil && s.Order.PodNameVaries(s.Ordinal) {
+	if s.Pod != nil && s.Layout.PodNameVaries(s.Ordinal) {
 		return s.Pod.Name
 	}
-	return s.Order.PodName(s.Ordinal)
+	return s.Layout.PodName(s.Ordinal)
 }
 
 // recommendKubectl recommends a kubectl command, addressed to the cluster that runs the node.
 func (s FindingSubject) recommendKubectl(purpose, args string) Recommendation {
-	return Recommendation{remedy.Text(purpose), remedy.Kubectl("%s", args).InCluster(s.Order.Cluster(s.Ordinal))}
+	return Recommendation{remedy.Text(purpose), remedy.Kubectl("%s", args).InCluster(s.Layout.Cluster(s.Ordinal))}
 }
 
 // FindingSubject returns a node of the census as the subject of a finding.
 func (c *Census) FindingSubject(vnet *v1alpha1.ValidatorNetwork, validator Validator) FindingSubject {
-	return FindingSubject{Network: vnet, Order: c.NodeStates.Layout, Ordinal: validator.Ordinal, Pod: validator.Pod, Halted: c.IsHalted()}
+	return FindingSubject{Network: vnet, Layout: c.NodeStates.Layout, Ordinal: validator.Ordinal, Pod: validator.Pod, Halted: c.IsHalted()}
 }
 
 // Finding returns the health of one node, with advice.

@@ -40,7 +40,7 @@ func (c *Census) KeyFindings(vnet *v1alpha1.ValidatorNetwork) (all []Finding) {
 func RecordedKeyFindings(vnet *v1alpha1.ValidatorNetwork, halted bool) (all []Finding) {
 	layout := roster.LayoutOf(vnet)
 	for _, entry := range vnet.Status.Roster {
-		s := FindingSubject{Network: vnet, Order: layout, Ordinal: int(entry.Ordinal), Halted: halted}
+		s := FindingSubject{Network: vnet, Layout: layout, Ordinal: int(entry.Ordinal), Halted: halted}
 		if f, found := s.KeyFinding(entry); found {
 			all = append(all, f)
 		}

@@ -113,7 +113,7 @@ func (col *Collector) RecordedKey(ordinal int) (validatorKeys keys.Validator, re
 const KeySourceRoster = "status.roster"
 
 // findSuppliedKeys handles validators whose move to another cluster has stalled because the private key was missing.
-// It sets Validator.KeySupplied if the Secret now holds that key. The field stays false if the Secret cannot be read.
+// It sets Validator.HasSuppliedKey if the Secret now holds that key. The field stays false if the Secret cannot be read.
 func (col *Collector) findSuppliedKeys(ctx context.Context, census *Census) {
 	for _, entry := range col.Network.Status.Roster {
 		// A Transition is the record of an unfinished change of the validator.
@@ -126,7 +126,7 @@ func (col *Collector) findSuppliedKeys(ctx context.Context, census *Census) {
 		if stalled && move.MinSigningHeight > 0 && move.Side == "" &&
 			!move.RemoteSigner && census.NodeStates.ByOrdinal[ordinal].ClusterErr == nil {
 			secretKeys, err := col.readValidatorKeys(ctx, ordinal)
-			census.Get(ordinal).KeySupplied = err == nil && !secretKeys.HasRemoteSigner && keys.Address(secretKeys.Consensus) == move.ToKey
+			census.Get(ordinal).HasSuppliedKey = err == nil && !secretKeys.HasRemoteSigner && keys.Address(secretKeys.Consensus) == move.ToKey
 		}
 	}
 }

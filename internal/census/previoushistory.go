@@ -73,10 +73,10 @@ func (col *Collector) predatesRecordedBlock(node chain.Node) bool {
 		node.Height >= block.Height && node.BlockTime.Before(block.Time)
 }
 
-// requireHeadOnCurrentHistory returns an error if a leftover node has the highest block. Suppose that a leftover node
+// checkNoLeftoverNodeAhead returns an error if a leftover node has the highest block. Suppose that a leftover node
 // is at height 5000, and the new chain at height 20. Without this check, the census would take 5000 as the chain's
 // height, and all other nodes would seem to lag.
-func (col *Collector) requireHeadOnCurrentHistory(census *Census) error {
+func (col *Collector) checkNoLeftoverNodeAhead(census *Census) error {
 	nodes := map[int]chain.Node{}
 	for _, v := range census.AllNodes() {
 		if v.Node != nil {

@@ -78,10 +78,10 @@ var Rules = []Rule{
 	{Reason: ReasonKeyMismatch, Recommend: recommendKeyRestore},
 
 	{Reason: ReasonJailed, Recommend: func(s FindingSubject) Recommendation {
-		return Recommendation{remedy.Text("fix the cause, then run"), remedy.Unjail(s.Order.Name(s.Order.ValidatorOf(s.Ordinal)))}
+		return Recommendation{remedy.Text("fix the cause, then run"), remedy.Unjail(s.Layout.Name(s.Layout.ValidatorOf(s.Ordinal)))}
 	}},
 	{Reason: ReasonTombstoned, Recommend: func(s FindingSubject) Recommendation {
-		return Recommendation{remedy.Text("stop the other signer, then run"), remedy.Replace(s.Order.Name(s.Order.ValidatorOf(s.Ordinal)))}
+		return Recommendation{remedy.Text("stop the other signer, then run"), remedy.Replace(s.Layout.Name(s.Layout.ValidatorOf(s.Ordinal)))}
 	}},
 	{Reason: ReasonOtherChain, Recommend: func(s FindingSubject) Recommendation { return recommendRemovingFollower(s, "correct its RPC address") }},
 	{Reason: ReasonHasStake, Recommend: func(s FindingSubject) Recommendation {
@@ -153,10 +153,10 @@ func addResyncForFollower(subject FindingSubject, base Recommendation) Recommend
 
 func recommendInspectingWorkload(subject FindingSubject) Recommendation {
 	const purpose = "if Kubernetes does not recreate the pod, find the cause"
-	switch w := subject.Order.Workload(subject.Ordinal); {
+	switch w := subject.Layout.Workload(subject.Ordinal); {
 	case roster.IsFollower(subject.Ordinal):
 		return recommendRemovingFollower(subject, "start it")
-	case subject.Order.LacksPodTemplate(subject.Ordinal):
+	case subject.Layout.LacksPodTemplate(subject.Ordinal):
 		return subject.recommendKubectl(purpose, "events --types=Warning")
 	default:
 		return subject.recommendKubectl(purpose, "describe "+w.Resource()+" "+w.Name)

@@ -125,7 +125,7 @@ func (col *Collector) surveyNodes(ctx context.Context) (*survey, error) {
 			// Without permission to read logs, the diagnosis is less specific.
 			logTail, _ = workload.LogTail(ctx, col.Clients, report.pod)
 		}
-		report.readLogs(logTail, time.Now())
+		report.setLogAndStarting(logTail, time.Now())
 		if report.keyMismatchMessage == "" && !nodeStates.Layout.SharesSigner(o) && report.hasStartedWithoutKey(col.Network, recorded[o]) {
 			report.keyMismatchMessage = "its node has started without the private key, and needs a restart to load it"
 		}
@@ -155,8 +155,8 @@ func (r nodeReport) hasStartedWithoutKey(vnet *v1alpha1.ValidatorNetwork, entry 
 // startMargin longer than its previous attempt did.
 const startMargin = 30 * time.Second
 
-// readLogs sets r.log and r.starting from the pod's status and the end of the node's log.
-func (r *nodeReport) readLogs(tail string, now time.Time) {
+// setLogAndStarting sets r.log and r.starting from the pod's status and the end of the node's log.
+func (r *nodeReport) setLogAndStarting(tail string, now time.Time) {
 	r.log = tail
 	if r.node != nil {
 		return

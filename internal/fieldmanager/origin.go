@@ -64,9 +64,9 @@ func SecretDeployer(secret *corev1.Secret) string {
 	return tool
 }
 
-// SourceHasEntry reports whether the Secret's metadata shows that an entry exists in the source from which the Secret is
+// DeployerSourceHasEntry reports whether the Secret's metadata shows that an entry exists in the source from which the Secret is
 // deployed, such as Git.
-func SourceHasEntry(secret *corev1.Secret, entry string) bool {
+func DeployerSourceHasEntry(secret *corev1.Secret, entry string) bool {
 	return DeployerWroteEntry(secret, entry) || slices.ContainsFunc(secret.ManagedFields, func(e metav1.ManagedFieldsEntry) bool {
 		applied := OwnsField(e, "metadata", "annotations", corev1.LastAppliedConfigAnnotation) && lastAppliedHasEntry(secret, entry)
 		return isDeploymentTool(e) && (applied || OwnsField(e, "stringData", entry))

@@ -106,12 +106,12 @@ func Get[T ~string](name T) Operation {
 	return o
 }
 
-// TargetsCount reports whether the operation's goal is a validator count, as for scale-up and scale-down.
-func (o Operation) TargetsCount() bool { return o.Command.Argument == ParamValidators }
+// HasCountAsGoal reports whether the operation's goal is a validator count, as for scale-up and scale-down.
+func (o Operation) HasCountAsGoal() bool { return o.Command.Argument == ParamValidators }
 
 // Headline names a run, such as "scale-up to 5" or "roll".
 func (o Operation) Headline(validators int) string {
-	if o.TargetsCount() {
+	if o.HasCountAsGoal() {
 		return fmt.Sprintf("%s to %d", o.Name, validators)
 	}
 	return string(o.Name)
@@ -120,7 +120,7 @@ func (o Operation) Headline(validators int) string {
 // HeadlineWithUnit names a run at the start of a message, such as "scale-up to 5 validators" or "roll".
 func (o Operation) HeadlineWithUnit(validators int) string {
 	switch {
-	case !o.TargetsCount():
+	case !o.HasCountAsGoal():
 		return string(o.Name)
 	case validators == 1:
 		return o.Headline(validators) + " validator"

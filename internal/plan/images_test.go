@@ -36,7 +36,7 @@ func TestAStagedImageIsNotCopied(t *testing.T) {
 		n := network()
 		n.Spec.Upgrades = []v1alpha1.UpgradeSpec{{Name: "next", Image: c.upgrade}}
 		u := &workload.NodeStates{Layout: roster.LayoutOf(n), CopySourceImage: c.copied, ByOrdinal: map[int]workload.NodeState{0: unitWith("v1", "a"), 1: {TemplateImage: c.own}}}
-		require.Equal(t, c.refused, plan.CheckStartTemplate(n, u, roster.Ordinals{0, 1}) != nil, name)
+		require.Equal(t, c.refused, plan.CheckStatefulSetsMayStart(n, u, roster.Ordinals{0, 1}) != nil, name)
 	}
 }
 
@@ -67,8 +67,8 @@ func TestAnImageFromBeforeAnUpgradeIsNotCopied(t *testing.T) {
 	n := network()
 	n.Status.Upgrades = []v1alpha1.UpgradeStatus{{Name: "second", Applied: true, PreviousImages: []string{"v1"}}}
 	u := &workload.NodeStates{Layout: roster.LayoutOf(n), CopySourceImage: "v1", ByOrdinal: map[int]workload.NodeState{0: unitWith("v2", "a")}}
-	require.NoError(t, plan.CheckStartTemplate(n, u, roster.Ordinals{0}))
-	require.ErrorContains(t, plan.CheckStartTemplate(n, u, roster.Ordinals{0, 1}), `predates upgrade "second"`)
+	require.NoError(t, plan.CheckStatefulSetsMayStart(n, u, roster.Ordinals{0}))
+	require.ErrorContains(t, plan.CheckStatefulSetsMayStart(n, u, roster.Ordinals{0, 1}), `predates upgrade "second"`)
 }
 
 func TestNoRestartLiftsAPinThatAnotherPodNeeds(t *testing.T) {

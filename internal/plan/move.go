@@ -52,5 +52,5 @@ func CheckMovePlacement(vnet *v1alpha1.ValidatorNetwork, before, after *census.C
 // canResumeMove reports whether a move to another cluster, which has stopped to wait for a user, can continue. It can
 // once the user has put the key into the Secret in the new cluster, and no process signs with that key.
 func canResumeMove(observed *census.Census, validator *census.Validator) bool {
-	return validator.KeySupplied && !observed.SignedRecently(validator.Identity.Address)
+	return validator.HasSuppliedKey && !observed.SignedRecently(validator.Identity.Address)
 }

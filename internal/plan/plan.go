@@ -262,7 +262,7 @@ func Make(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, op string, d
 	if err := requireStakedAreListed(observed); err != nil {
 		return nil, err
 	}
-	if err := CheckStartTemplate(vnet, observed.NodeStates, desired); err != nil {
+	if err := CheckStatefulSetsMayStart(vnet, observed.NodeStates, desired); err != nil {
 		return nil, err
 	}
 	if err := RequireStakingChain(op, observed, desired); err != nil {

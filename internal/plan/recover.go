@@ -119,7 +119,7 @@ func CheckRecovery(vnet *v1alpha1.ValidatorNetwork, states *workload.NodeStates,
 			return err
 		}
 	}
-	return CheckStartTemplate(vnet, states, ordinals)
+	return CheckStatefulSetsMayStart(vnet, states, ordinals)
 }
 
 // CheckQuorumHasPods returns an error if the quorum needs validators whose workloads are scaled down, and only another

@@ -16,10 +16,10 @@ import (
 // it. That StatefulSet is called the copy source below, and "template" always means a pod template. This file checks
 // that a validator does not start with an image or a pod template that cannot work.
 
-// CheckStartTemplate returns an error if the StatefulSet of one of the given validators must not be started or created
+// CheckStatefulSetsMayStart returns an error if the StatefulSet of one of the given validators must not be started or created
 // now. That is the case if its image is for a future upgrade or from before a past upgrade. It is also the case if a
 // validator has failed to sign with the pod template that would be copied.
-func CheckStartTemplate(vnet *v1alpha1.ValidatorNetwork, states *workload.NodeStates, ordinals roster.Ordinals) error {
+func CheckStatefulSetsMayStart(vnet *v1alpha1.ValidatorNetwork, states *workload.NodeStates, ordinals roster.Ordinals) error {
 	if states.CopySourceImage == "" || guardswitch.DisabledByTest("staged-copy") {
 		return nil
 	}
@@ -59,13 +59,13 @@ func CheckStartTemplate(vnet *v1alpha1.ValidatorNetwork, states *workload.NodeSt
 	return nil
 }
 
-// CheckIncomingTemplateDeployed is the check for a validator whose consensus key moves here from another
+// CheckCopySourceDeployed is the check for a validator whose consensus key moves here from another
 // ValidatorNetwork. It returns an error if that validator has no StatefulSet yet, and the copy source has a change of
 // its pod template that is not deployed to its own pods.
 //
 // The validator's new StatefulSet would include that change, so the validator would be the first to test it. If the
 // test failed, the move of the key could not be rolled back.
-func CheckIncomingTemplateDeployed(vnet *v1alpha1.ValidatorNetwork, states *workload.NodeStates, ordinal int) error {
+func CheckCopySourceDeployed(vnet *v1alpha1.ValidatorNetwork, states *workload.NodeStates, ordinal int) error {
 	isOutdatedInCopySource := func(o int) bool {
 		return states.Layout.StatefulSetName(o) == vnet.Spec.Workload.Template && states.ByOrdinal[o].IsOutdated
 	}

@@ -41,7 +41,7 @@ func IsTransitionObsolete(observed *census.Census, ordinal int, pending *v1alpha
 	previousSignerStopped := pending.Kind == v1alpha1.TransitionHandover && pending.ToCluster == "" && pending.MinSigningHeight > 0
 	unstaked := validator != nil && validator.SetEntry == nil && !validator.IsStaked()
 	removed := unstaked && slices.Contains(layout.ListedRetiredNames(), layout.Name(layout.ValidatorOf(ordinal)))
-	return (transition.TraitsOf(pending).OnlyNeedsPod || previousSignerStopped) &&
+	return (transition.TraitsOf(pending).CompletesWhenPodWorks || previousSignerStopped) &&
 		pending.Stalled != "" && removed
 }
 

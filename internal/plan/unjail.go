@@ -138,10 +138,10 @@ func FailedJoins(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, valid
 	return failed, refused
 }
 
-// CheckNoPendingFix refuses to unjail a validator whose pod lacks the newest pod template, in two cases: the
+// CheckUnjailNeedsNoRoll refuses to unjail a validator whose pod lacks the newest pod template, in two cases: the
 // validator's pod has already failed to sign, or it runs a template that is known to fail. The newer template is the
 // likely fix, and another jailing would slash the stake again.
-func CheckNoPendingFix(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, validator *census.Validator) error {
+func CheckUnjailNeedsNoRoll(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, validator *census.Validator) error {
 	state := observed.NodeStates.ByOrdinal[validator.Ordinal]
 	if state.IsOutdated && network.IsRevisionFailed(vnet, state.PodRevision) {
 		return fault.New(fault.Refused, "the pod of %s has a pod template with which a validator did not sign", observed.DisplayName(validator.Ordinal)).

@@ -118,7 +118,7 @@ func MakeUpgrade(observed *census.Census, scope roster.Ordinals, upgrade chain.U
 	}
 	if p.Empty() && len(switchingInPlace) > 0 {
 		p.RollingRestart.Upgrade.SwitchesInPlace = true
-		if observed.NodeStates.MightHideCosmovisor(observed.NodeStates.Layout.ValidatorsOf(scope)) {
+		if observed.NodeStates.IsCosmovisorUncertain(observed.NodeStates.Layout.ValidatorsOf(scope)) {
 			details.cosmovisorWarnings = append(details.cosmovisorWarnings, remedy.Text(UnconfirmedCosmovisorWarning))
 		}
 		for _, v := range switchingInPlace {

@@ -155,9 +155,9 @@ func (a Advice) HasCommandLine() bool {
 	return slices.ContainsFunc(a.Commands(), Command.hasCommandLine)
 }
 
-// OnlyCommandLine returns the advice's only command if a user can paste it into a shell, and the zero Command
+// SoleCommandLine returns the advice's only command if a user can paste it into a shell, and the zero Command
 // otherwise.
-func (a Advice) OnlyCommandLine() Command {
+func (a Advice) SoleCommandLine() Command {
 	if all := slices.CompactFunc(a.Commands(), Command.Equal); len(all) == 1 && all[0].hasCommandLine() {
 		return all[0]
 	}

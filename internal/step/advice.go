@@ -25,7 +25,7 @@ func (s *Session) CompleteAdvice(err error) error {
 	if err == nil {
 		return nil
 	}
-	thisCommand := s.runCommand()
+	thisCommand := s.thisRunCommand()
 	return fault.MapAdvice(err, func(advice remedy.Advice) remedy.Advice {
 		return advice.MapCommands(s.expandCommand).WithConsentFlagsFrom(thisCommand)
 	})
@@ -36,11 +36,11 @@ func (s *Session) expandCommand(suggested remedy.Command) remedy.Advice {
 	switch op := operation.Get(s.Common.Operation); {
 	case suggested.Type == remedy.TypeSetting && s.Common.RunKind == remedy.ViaWorkflow:
 		return remedy.Text(remedy.Caller{Via: remedy.ViaWorkflow}.Render(suggested.Advice()))
-	case suggested.HasSameTypeAndName(remedy.RunOperationAgain) && op.TargetsCount() && len(s.DesiredValidators) > 0:
+	case suggested.HasSameTypeAndName(remedy.RunOperationAgain) && op.HasCountAsGoal() && len(s.DesiredValidators) > 0:
 		return remedy.New("run %s", remedy.Scale(len(s.DesiredValidators)))
 	case suggested.HasSameTypeAndName(remedy.RunOperationAgain) && (op.RegistersKey || op.Unjails) && len(s.Common.Names) == 1:
 		return remedy.New("run %s", remedy.On(string(op.Name), s.Common.Names...))
-	case s.Common.Repair && s.Common.Wanted > 0 && op.TargetsCount():
+	case s.Common.Repair && s.Common.Wanted > 0 && op.HasCountAsGoal():
 		return suggested.Advice().WithRepeatCommand(remedy.Scale(int(s.Common.Wanted)))
 	}
 	return suggested.Advice()
@@ -54,8 +54,8 @@ type consentFlags struct {
 	KeepOld            bool `split_words:"true"`
 }
 
-// runCommand returns this run's command with its consent flags.
-func (s *Session) runCommand() remedy.Command {
+// thisRunCommand returns this run's command with its consent flags.
+func (s *Session) thisRunCommand() remedy.Command {
 	var flags consentFlags
 	if err := s.loadConfig(&flags); err != nil { // an invalid value is reported by the step that uses the parameter
 		flags = consentFlags{}

@@ -55,10 +55,10 @@ func (s *Session) RequireOnlyClustersOf(nodes roster.Ordinals) (restore func()) 
 	return func() { s.requiredNodes = previous }
 }
 
-// KeysOrRecorded reads validators' keys like ReadKeys. For a cluster that cannot be read, it uses the public keys in
+// ReadKeysOrRecordedPublicKeys reads validators' keys like ReadKeys. For a cluster that cannot be read, it uses the public keys in
 // status.roster, and omits validators without an entry there. The result therefore does not prove which key a pod would
 // start with.
-func (s *Session) KeysOrRecorded(ctx context.Context, ordinals []int) (map[int]keys.Validator, error) {
+func (s *Session) ReadKeysOrRecordedPublicKeys(ctx context.Context, ordinals []int) (map[int]keys.Validator, error) {
 	if keysByOrdinal, err := s.ReadKeys(ctx, ordinals); err == nil || !s.Layout.IsMultiCluster() {
 		return keysByOrdinal, err
 	}

@@ -34,17 +34,17 @@ type Traits struct {
 	ChangesKey bool
 	// ReplacesData is true if the node's chain data is replaced.
 	ReplacesData bool
-	// OnlyNeedsPod is true if the transition is complete as soon as the new pod works. It is false if there can be
+	// CompletesWhenPodWorks is true if the transition is complete as soon as the new pod works. It is false if there can be
 	// cleanup left to do, such as stopping an old signer, or withdrawing a request that Rollcall has made to the node.
-	OnlyNeedsPod bool
+	CompletesWhenPodWorks bool
 }
 
 var traitsByKind = map[v1alpha1.TransitionKind]Traits{
-	v1alpha1.TransitionRestart:  {Noun: "restart", FinishingOperation: operation.Roll, Urgency: 2, IsRollingRestart: true, OnlyNeedsPod: true},
-	v1alpha1.TransitionRollback: {Noun: "rollback", FinishingOperation: operation.Roll, Urgency: 3, IsRollback: true, OnlyNeedsPod: true},
-	v1alpha1.TransitionUpgrade:  {Noun: "upgrade", FinishingOperation: operation.Upgrade, Urgency: 1, RestartsAtHalt: true, OnlyNeedsPod: true},
+	v1alpha1.TransitionRestart:  {Noun: "restart", FinishingOperation: operation.Roll, Urgency: 2, IsRollingRestart: true, CompletesWhenPodWorks: true},
+	v1alpha1.TransitionRollback: {Noun: "rollback", FinishingOperation: operation.Roll, Urgency: 3, IsRollback: true, CompletesWhenPodWorks: true},
+	v1alpha1.TransitionUpgrade:  {Noun: "upgrade", FinishingOperation: operation.Upgrade, Urgency: 1, RestartsAtHalt: true, CompletesWhenPodWorks: true},
 	v1alpha1.TransitionRecover:  {Noun: "recovery", FinishingOperation: operation.Recover, Urgency: 4, RestartsAtHalt: true},
-	v1alpha1.TransitionRotate:   {Noun: "key rotation", FinishingOperation: operation.Rotate, ChangesKey: true, OnlyNeedsPod: true},
+	v1alpha1.TransitionRotate:   {Noun: "key rotation", FinishingOperation: operation.Rotate, ChangesKey: true, CompletesWhenPodWorks: true},
 	v1alpha1.TransitionHandover: {Noun: "handover", FinishingOperation: operation.Handover, ChangesKey: true},
 	v1alpha1.TransitionResync:   {Noun: "resync", FinishingOperation: operation.Resync, ReplacesData: true},
 }

@@ -92,7 +92,7 @@ func loadKeys(ctx context.Context, s *step.Session, _ Config) (step.Result, erro
 	if err == nil && s.LockHold != nil {
 		// While a key change is pending, status.roster keeps the old key until the chain has registered the new key.
 		maps.DeleteFunc(identities, func(ordinal int, id chain.Identity) bool {
-			keyIsChanging := runChangesKey(s, ordinal) || isPendingNewKey(network.RosterEntryOf(s.Network, ordinal), id)
+			keyIsChanging := thisRunChangesKey(s, ordinal) || isPendingNewKey(network.RosterEntryOf(s.Network, ordinal), id)
 			return keyIsChanging && !slices.Contains(rotated, ordinal)
 		})
 		signers := signerKindsToRecord(ctx, s, workloads, loaded, successors)
@@ -184,12 +184,12 @@ func summarize(loaded map[int]keys.Validator) step.Result {
 //     would double-sign. That is an error, unless the key is being moved back to this network.
 func findSuccessors(ctx context.Context, s *step.Session) (successors roster.Ordinals, err error) {
 	for _, ordinal := range census.ValidatorsWithMovedKey(s.Network) {
-		loaded, err := s.KeysOrRecorded(ctx, []int{ordinal})
+		loaded, err := s.ReadKeysOrRecordedPublicKeys(ctx, []int{ordinal})
 		// A Config error means that the Secret has no usable key. After any other error, it might hold the moved key.
 		if err != nil && !fault.HasCode(err, fault.Config) {
 			return nil, err
 		}
-		if err != nil || runBringsKeyHere(s, ordinal) {
+		if err != nil || thisRunBringsKeyHere(s, ordinal) {
 			continue
 		}
 		entry := network.RosterEntryOf(s.Network, ordinal)
@@ -229,8 +229,8 @@ func withSuccessorOperator(ctx context.Context, s *step.Session, validatorKeys k
 	return validatorKeys
 }
 
-// runBringsKeyHere reports whether this run moves a validator's key into this network from another ValidatorNetwork.
-func runBringsKeyHere(s *step.Session, ordinal int) bool {
+// thisRunBringsKeyHere reports whether this run moves a validator's key into this network from another ValidatorNetwork.
+func thisRunBringsKeyHere(s *step.Session, ordinal int) bool {
 	return s.Common.Arrives() && slices.Contains(s.Common.Names, s.Layout.Name(ordinal))
 }
 
@@ -253,7 +253,7 @@ func readKeys(ctx context.Context, s *step.Session, workloads *workload.NodeStat
 		}
 	}
 	for _, ordinal := range census.ValidatorsWithMovedKey(s.Network) {
-		if !successors.Has(ordinal) && !runBringsKeyHere(s, ordinal) {
+		if !successors.Has(ordinal) && !thisRunBringsKeyHere(s, ordinal) {
 			toRead = toRead.Without(roster.Ordinals{ordinal})
 		}
 	}
@@ -261,14 +261,14 @@ func readKeys(ctx context.Context, s *step.Session, workloads *workload.NodeStat
 	// one of those Secrets holds a temporary key.
 	toRead = slices.DeleteFunc(slices.Clone(toRead), func(ordinal int) bool { return network.ClusterMoveOf(s.Network, ordinal) != nil })
 	required := slices.DeleteFunc(slices.Clone(toRead), func(ordinal int) bool { return hasLeft(s, workloads.Layout, ordinal) })
-	loaded, err := s.KeysOrRecorded(ctx, required)
+	loaded, err := s.ReadKeysOrRecordedPublicKeys(ctx, required)
 	if err != nil {
 		return nil, err
 	}
 	// The pods of validators that have left may still run. If their Secrets exist, they must not duplicate another
 	// validator's key.
 	for _, ordinal := range toRead.Without(required) {
-		optionalKeys, err := s.KeysOrRecorded(ctx, []int{ordinal})
+		optionalKeys, err := s.ReadKeysOrRecordedPublicKeys(ctx, []int{ordinal})
 		if err != nil && !fault.HasCode(err, fault.Config) {
 			return nil, err
 		}
@@ -298,11 +298,11 @@ func hasLeft(s *step.Session, layout roster.Layout, ordinal int) bool {
 	return state == chain.Unstaked || state == chain.Unstaking || (state == chain.Tombstoned && !op.Unstakes)
 }
 
-// runChangesKey reports whether this run gives a validator another consensus key. The validator's entry in
+// thisRunChangesKey reports whether this run gives a validator another consensus key. The validator's entry in
 // status.roster keeps the old key until the change is complete.
-func runChangesKey(s *step.Session, ordinal int) bool {
+func thisRunChangesKey(s *step.Session, ordinal int) bool {
 	isNamed := slices.Contains(s.Common.Names, s.Layout.Name(ordinal))
-	return runBringsKeyHere(s, ordinal) || (operation.Get(s.Common.Operation).RegistersKey && isNamed)
+	return thisRunBringsKeyHere(s, ordinal) || (operation.Get(s.Common.Operation).RegistersKey && isNamed)
 }
 
 // findRotated returns the validators whose consensus key was rotated on the chain, and whose Secret has the new key.
@@ -311,7 +311,7 @@ func findRotated(ctx context.Context, s *step.Session, identities map[int]chain.
 	for _, ordinal := range slices.Sorted(maps.Keys(identities)) {
 		entry := network.RosterEntryOf(s.Network, ordinal)
 		matchesRecord := entry == nil || entry.Address == "" || entry.Address == identities[ordinal].Address
-		if matchesRecord || runBringsKeyHere(s, ordinal) {
+		if matchesRecord || thisRunBringsKeyHere(s, ordinal) {
 			continue
 		}
 		if isPendingNewKey(entry, identities[ordinal]) {
@@ -377,7 +377,7 @@ func isRotated(ctx context.Context, s *step.Session, ordinal int, entry *v1alpha
 		return false, nil
 	case err == nil && entry.Operator == id.Operator && onChain.Address == id.Address:
 		return true, nil
-	case err == nil && entry.Operator == id.Operator && runChangesKey(s, ordinal):
+	case err == nil && entry.Operator == id.Operator && thisRunChangesKey(s, ordinal):
 		return false, nil
 	}
 	stakedAddress := entry.Address

@@ -36,7 +36,7 @@ func signerKindsToRecord(
 		entry := network.RosterEntryOf(s.Network, ordinal)
 		runChangesItsKey := operation.Get(s.Common.Operation).ChangesKey && slices.Contains(s.Common.Names, s.Layout.Name(ordinal))
 		switch {
-		case runBringsKeyHere(s, ordinal) || hasPendingKeyChange(entry):
+		case thisRunBringsKeyHere(s, ordinal) || hasPendingKeyChange(entry):
 		// Omitted: the pending handover or key rotation records the signer.
 		case entry == nil || entry.Address == "" || successors.Has(ordinal): // a new validator
 			usesRemoteSigner[ordinal] = validatorKeys.HasRemoteSigner

@@ -129,5 +129,5 @@ func planRecovery(ctx context.Context, s *step.Session, cfg Config) (step.Result
 // with staking, MayArrive returns an error unless the operator account has a stake, and the staked consensus key
 // differs from the temporary key.
 func MayArrive(s *step.Session, ordinal int, id chain.Identity, record chain.StakingRecord) error {
-	return handover.MayArrive(s, ordinal, id, record)
+	return handover.CheckMayArrive(s, ordinal, id, record)
 }

@@ -77,10 +77,10 @@ func stake(ctx context.Context, s *step.Session, cfg Config) (step.Result, error
 		case len(q.starting) > 0:
 			err = q.waitForSync(ctx, s, cfg.Patience)
 		default:
-			return summarize(stakedCount, txCount), q.skipErrors()
+			return summarize(stakedCount, txCount), q.errorsOfSkipped()
 		}
 		if err != nil {
-			return step.Result{}, errors.Join(q.skipErrors(), err)
+			return step.Result{}, errors.Join(q.errorsOfSkipped(), err)
 		}
 	}
 }
@@ -115,8 +115,8 @@ type stakingQueue struct {
 	fillWaitStartHeight int64
 }
 
-// skipErrors returns the reasons why validators were skipped, or nil if none was.
-func (q *stakingQueue) skipErrors() error {
+// errorsOfSkipped returns the reasons why validators were skipped, or nil if none was.
+func (q *stakingQueue) errorsOfSkipped() error {
 	if q.survivalCheck.violation == nil {
 		return fault.JoinByOrdinal(q.skipped)
 	}

@@ -134,7 +134,7 @@ func TestAFailureEndsTheStepOnlyIfItsTransactionMayBeInFlight(t *testing.T) {
 			sent, err := q.sendBatch(t.Context(), f.Session(t), batch, join)
 			require.ErrorIs(t, err, c.ends)
 			require.NotErrorIs(t, err, poor)
-			require.ErrorIs(t, q.skipErrors(), c.skipped)
+			require.ErrorIs(t, q.errorsOfSkipped(), c.skipped)
 			require.Equal(t, len(batch)-len(c.failures), sent)
 		})
 	}

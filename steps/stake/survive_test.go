@@ -32,6 +32,6 @@ func TestAStakeThatBreaksTheRuleIsLeftOutAndARepairIsNot(t *testing.T) {
 	c.Get(5).Pod.Spec.NodeName = "node-0"
 	now, _ := picked(t, q, c)
 	require.Equal(t, []int{4}, now)
-	require.Equal(t, fault.Refused, fault.CodeOf(q.skipErrors()))
-	require.ErrorContains(t, q.skipErrors(), "losing Kubernetes node node-0 would halt the chain: 400 of 600")
+	require.Equal(t, fault.Refused, fault.CodeOf(q.errorsOfSkipped()))
+	require.ErrorContains(t, q.errorsOfSkipped(), "losing Kubernetes node node-0 would halt the chain: 400 of 600")
 }

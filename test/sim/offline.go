@@ -119,7 +119,7 @@ func (w *world) putPrivateKey(v *validator, address string) {
 func (w *world) submit(j *job) {
 	f, c := w.signed, &j.common
 	c.Operation, c.Names, j.file = step.Operation(f.Operation), f.Names, f
-	if operation.Get(f.Operation).TargetsCount() {
+	if operation.Get(f.Operation).HasCountAsGoal() {
 		c.Wanted = step.ValidatorCount(f.Validators)
 	}
 	c.SignedTx = step.SignedTx{Validator: f.validator.name, JSON: chainmodel.Sign(network.ToUnsignedTx(&f.PreparedTx))}

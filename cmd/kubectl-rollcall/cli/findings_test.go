@@ -26,7 +26,7 @@ func TestANewReasonHasTheSameAdviceInEveryView(t *testing.T) {
 		Reason:            "ClockSkew",
 		DetectInChainNode: func(*census.Census, census.Validator) string { return "its " + message },
 		Recommend: func(s census.FindingSubject) census.Recommendation {
-			return census.Recommendation{Advice: remedy.Text("start " + advice), Command: remedy.Roll(s.Order.Name(s.Ordinal))}
+			return census.Recommendation{Advice: remedy.Text("start " + advice), Command: remedy.Roll(s.Layout.Name(s.Ordinal))}
 		},
 	}}, rules...)
 

@@ -112,7 +112,7 @@ func ForbiddenLocations(vnet *v1alpha1.ValidatorNetwork) Locations {
 // also reads the Secrets that a StatefulSet with the validator's name references.
 type Search struct {
 	Clients *kube.Clients
-	Order   roster.Layout // the names, Secrets and clusters of the network's validators
+	Layout  roster.Layout // the names, Secrets and clusters of the network's validators
 	// SkipWithoutStatefulSet limits the search in the clusters that do not run a validator. Such a cluster is then
 	// searched for the validator's key only if it has a StatefulSet with the validator's name. This saves most
 	// requests.
@@ -150,7 +150,7 @@ func (s Search) findInCluster(ctx context.Context, cluster string, addresses map
 		for _, ordinal := range ordinals {
 			if entry := keys.FindPrivateKeyEntry(secret.Data, addresses[ordinal]); entry != "" {
 				result.Copies = append(result.Copies, Copy{Ordinal: ordinal, Cluster: cluster, Secret: name, Entry: entry})
-			} else if s.Order.Cluster(ordinal) == cluster && s.Order.SecretName(ordinal) == name {
+			} else if s.Layout.Cluster(ordinal) == cluster && s.Layout.SecretName(ordinal) == name {
 				result.SecretsWithoutKey[ordinal] = secret
 			}
 		}
@@ -165,14 +165,14 @@ func (s Search) findInCluster(ctx context.Context, cluster string, addresses map
 // secretsToRead returns a map whose keys are the names of all Secrets to read. The value is true for a validator's key
 // Secret, and false for a Secret that a StatefulSet merely references. After an error, the result may be incomplete.
 func (s Search) secretsToRead(ctx context.Context, cluster string, ordinals []int) (isKeySecret map[string]bool, err error) {
-	runsInOtherCluster := func(ordinal int) bool { return s.Order.Cluster(ordinal) != cluster }
+	runsInOtherCluster := func(ordinal int) bool { return s.Layout.Cluster(ordinal) != cluster }
 	var referenced map[string][]string
 	if slices.ContainsFunc(ordinals, runsInOtherCluster) {
 		referenced, err = workload.SecretsByStatefulSet(ctx, s.Clients.ForCluster(cluster))
 	}
 	isKeySecret = map[string]bool{}
 	for _, ordinal := range ordinals {
-		names, hasStatefulSet := referenced[s.Order.StatefulSetName(ordinal)]
+		names, hasStatefulSet := referenced[s.Layout.StatefulSetName(ordinal)]
 		for _, name := range names {
 			// Pods that run the wrapper rollcall-node also reference a Secret with snapshot URLs. Skip that Secret,
 			// because Rollcall's workflows have no permission to read it.
@@ -181,8 +181,8 @@ func (s Search) secretsToRead(ctx context.Context, cluster string, ordinals []in
 			}
 		}
 		shouldSearch := hasStatefulSet || !runsInOtherCluster(ordinal) || !s.SkipWithoutStatefulSet
-		if s.Order.PublicKey(ordinal) == nil && shouldSearch {
-			isKeySecret[s.Order.SecretName(ordinal)] = true
+		if s.Layout.PublicKey(ordinal) == nil && shouldSearch {
+			isKeySecret[s.Layout.SecretName(ordinal)] = true
 		}
 	}
 	return isKeySecret, err

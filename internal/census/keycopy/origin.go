@@ -28,7 +28,7 @@ func CheckKeyRemovedAtOrigin(vnet *v1alpha1.ValidatorNetwork, ordinal int, secre
 	// managedFields do not record who has removed a data key, but they do record who has added one. A user who removes
 	// the private key adds the public key in its place. So if the deployment tool has written the public key, and not
 	// the private key, the change was made at the origin.
-	removedAtOrigin := fieldmanager.SourceHasEntry(secret, publicEntry) && !fieldmanager.SourceHasEntry(secret, privateEntry)
+	removedAtOrigin := fieldmanager.DeployerSourceHasEntry(secret, publicEntry) && !fieldmanager.DeployerSourceHasEntry(secret, privateEntry)
 	if _, holdsOtherKey := secret.Data[privateEntry]; holdsOtherKey {
 		// The private key was not deleted, but overwritten with a different key. That change comes from the origin only
 		// if the deployment tool has written the new value.

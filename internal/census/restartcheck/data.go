@@ -42,7 +42,7 @@ type dataLocations struct{ from, to storage }
 
 // keepsDataBySpec reports whether the specs alone show that the new pod finds the data.
 func (l dataLocations) keepsDataBySpec() bool {
-	return l.from.persistence == persistent && l.to.persistence == persistent && l.from.layout == l.to.layout
+	return l.from.persistence == persistent && l.to.persistence == persistent && l.from.locationID == l.to.locationID
 }
 
 func (c Checker) dataLocationsOf(ctx context.Context, ordinal int, fromRevision, toRevision string) (dataLocations, error) {
@@ -67,7 +67,7 @@ func (c Checker) storageStatusOf(locations dataLocations) v1alpha1.StorageStatus
 	if locations.keepsDataBySpec() && locations.from.startedByRollcallNode && locations.to.startedByRollcallNode {
 		return v1alpha1.StorageStatus{}
 	}
-	layout := fmt.Sprintf("%.8x", sha256.Sum256([]byte(locations.from.layout+"\x00"+locations.to.layout)))
+	layout := fmt.Sprintf("%.8x", sha256.Sum256([]byte(locations.from.locationID+"\x00"+locations.to.locationID)))
 	for _, record := range c.Network.Status.Storage {
 		if record.Layout == layout {
 			return record

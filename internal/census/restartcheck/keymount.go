@@ -66,7 +66,7 @@ func (in *checkInput) checkKeyMount(ctx context.Context) (Result, error) {
 		return Result{}, err
 	}
 	if mountWasRemoved {
-		keySource, err := in.newKeySource(ctx, previous, nextPod, mountsOnlyOtherKeys)
+		keySource, err := in.findReplacementKeySource(ctx, previous, nextPod, mountsOnlyOtherKeys)
 		if err != nil {
 			return Result{}, err
 		}

@@ -25,11 +25,11 @@ var (
 	keyLocationPattern = regexp.MustCompile(`(?i)key|secret|priv.?val`)
 )
 
-// newKeySource compares the previous pod with the next pod, and names a change that might supply the key in place of
+// findReplacementKeySource compares the previous pod with the next pod, and names a change that might supply the key in place of
 // the removed mount, such as "volume keys". It is empty if there is no such change. othersMountSecrets is true if the
 // other validators still get their keys from their Secrets.
-func (in *checkInput) newKeySource(ctx context.Context, previous, next *corev1.Pod, othersMountSecrets bool) (string, error) {
-	if secret, err := in.newKeySecret(ctx, previous, next); secret != "" || err != nil {
+func (in *checkInput) findReplacementKeySource(ctx context.Context, previous, next *corev1.Pod, othersMountSecrets bool) (string, error) {
+	if secret, err := in.findReplacementKeySecret(ctx, previous, next); secret != "" || err != nil {
 		return secret, err
 	}
 	for _, volume := range in.withMountedVolumesOnly(next.Spec).Volumes {
@@ -52,8 +52,8 @@ func (in *checkInput) newKeySource(ctx context.Context, previous, next *corev1.P
 	return "", nil
 }
 
-// newKeySecret describes a Secret that only the next pod mounts, that belongs to no validator, and that may hold the key.
-func (in *checkInput) newKeySecret(ctx context.Context, previous, next *corev1.Pod) (string, error) {
+// findReplacementKeySecret describes a Secret that only the next pod mounts, that belongs to no validator, and that may hold the key.
+func (in *checkInput) findReplacementKeySecret(ctx context.Context, previous, next *corev1.Pod) (string, error) {
 	layout := in.NodeStates.Layout
 	knownSecrets := sets.New(workload.SecretsOf(previous.Spec)...)
 	// The error only means that the spec lists fewer validators than requested. All listed validators are still returned.

@@ -52,7 +52,7 @@ const (
 // a new label or a change of genesis.yaml, a node seems stale too. The function leaves such a node out only if
 // rollcall-node confirms that it runs with the current settings.
 func (c Checker) StaleSettings(ctx context.Context) (all []StaleSetting) {
-	nodesByConfigMap, suspects := map[string][]string{}, c.startedBeforeEdits(ctx)
+	nodesByConfigMap, suspects := map[string][]string{}, c.findPossiblyStaleNodes(ctx)
 	isCurrent := concurrent.Map(suspects, parallelNodes, func(candidate possiblyStaleNode) bool { return c.runsCurrentSettings(ctx, candidate) })
 	for i, candidate := range suspects {
 		if !isCurrent[i] {
@@ -71,7 +71,7 @@ type possiblyStaleNode struct {
 	configMap *corev1.ConfigMap
 }
 
-func (c Checker) startedBeforeEdits(ctx context.Context) (all []possiblyStaleNode) {
+func (c Checker) findPossiblyStaleNodes(ctx context.Context) (all []possiblyStaleNode) {
 	namesByRevision, configMaps := map[string][]string{}, map[string]*corev1.ConfigMap{}
 	for _, ordinal := range c.NodeStates.ExpectedNodes() {
 		node := c.NodeStates.ByOrdinal[ordinal]

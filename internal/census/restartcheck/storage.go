@@ -31,9 +31,9 @@ type storage struct {
 	persistence
 	// problem explains why the storage is ephemeral, if it is.
 	problem string
-	// layout identifies the data's location. Two pods have the same layout if their specs keep the data in the
+	// locationID identifies the data's location. Two pods have the same layout if their specs keep the data in the
 	// same place.
-	layout string
+	locationID string
 	// startedByRollcallNode is true if rollcall-node starts the node, so that no script can move or reset the data.
 	startedByRollcallNode bool
 }
@@ -100,13 +100,13 @@ func storageOf(pod *corev1.Pod, claims []string) storage {
 		}
 	}
 	slices.Sort(layoutParts)
-	result.layout = strings.Join(layoutParts, "\n")
+	result.locationID = strings.Join(layoutParts, "\n")
 	switch mount := nodepod.MountOf(container, dataDir); {
 	case len(persistentMounts) == 0:
 		result.persistence, result.problem = ephemeral, "container "+container.Name+" mounts no persistent volume"
 	case home == "" || mightRelocateData(pod): // the location is undetermined
 	case slices.Contains(persistentMounts, mount.MountPath):
-		result.persistence, result.layout = persistent, path.Join(mount.Name, mount.SubPath,
+		result.persistence, result.locationID = persistent, path.Join(mount.Name, mount.SubPath,
 			mount.SubPathExpr, strings.TrimPrefix(dataDir, mount.MountPath))
 	// The data directory is not on a persistent volume. If such a volume is mounted below the data directory, the
 	// result stays undetermined.

@@ -19,7 +19,7 @@ import (
 // This file checks the settings of an Argo CD Application that applies the chain nodes' StatefulSets. It reports
 // settings with which Argo CD would revert Rollcall's changes, or show a commit as healthy before it is deployed.
 
-var argoApplication = managerKind{
+var argoApplication = gitOpsOwnerKind{
 	tool: "Argo CD", kind: "Application", missingSettings: missingInApplication,
 	resource: schema.GroupVersionResource{Group: "argoproj.io", Version: "v1alpha1", Resource: "applications"},
 }
@@ -51,22 +51,22 @@ func (r argoRule) ignores(set *appsv1.StatefulSet, path string) bool {
 }
 
 // applicationOf returns the Application that applies an object, and whether there is such an Application.
-func applicationOf(object metav1.Object) (manager, bool) {
+func applicationOf(object metav1.Object) (gitOpsOwner, bool) {
 	name, _, _ := strings.Cut(object.GetAnnotations()["argocd.argoproj.io/tracking-id"], ":")
 	if slices.ContainsFunc(object.GetManagedFields(), func(e metav1.ManagedFieldsEntry) bool { return e.Manager == fieldmanager.ArgoCD }) {
 		name = cmp.Or(name, object.GetLabels()["argocd.argoproj.io/instance"], object.GetLabels()["app.kubernetes.io/instance"]) // tracking by label
 	}
 	// An Application outside Argo CD's own namespace is tracked as NAMESPACE_NAME.
 	if namespace, shortName, hasNamespace := strings.Cut(name, "_"); hasNamespace {
-		return manager{&argoApplication, namespace, shortName}, true
+		return gitOpsOwner{&argoApplication, namespace, shortName}, true
 	}
-	return manager{&argoApplication, "", name}, name != ""
+	return gitOpsOwner{&argoApplication, "", name}, name != ""
 }
 
 // missingInApplication returns the settings that an Argo CD Application lacks. paths are the fields of the StatefulSet
 // that Rollcall sets. The settings are needed even if the Application has selfHeal off, because the sync of any commit
 // applies all fields.
-func missingInApplication(spec managerSpec, set *appsv1.StatefulSet, paths []string) (all []missingSetting) {
+func missingInApplication(spec gitOpsOwnerSpec, set *appsv1.StatefulSet, paths []string) (all []missingSetting) {
 	paths = slices.DeleteFunc(slices.Clone(paths), func(path string) bool {
 		return slices.ContainsFunc(spec.IgnoreDifferences, func(r argoRule) bool { return r.ignores(set, path) })
 	})
@@ -101,7 +101,7 @@ var destructiveOptions = []struct{ option, consequence string }{
 
 // checkSyncOptions reports the destructiveOptions that are set on a chain node's StatefulSet or on its Application. app
 // identifies that Application, and object is its content, or nil if it is unreadable.
-func (s *search) checkSyncOptions(app manager, object *managerObject, node Node) {
+func (s *search) checkSyncOptions(app gitOpsOwner, object *gitOpsOwnerObject, node Node) {
 	setOptions := strings.Split(strings.ReplaceAll(node.StatefulSet.Annotations[syncOptionsAnnotation], " ", ""), ",")
 	for _, destructive := range destructiveOptions {
 		report := func(place string) {
@@ -120,8 +120,8 @@ func (s *search) checkSyncOptions(app manager, object *managerObject, node Node)
 
 // checkArgoHealthChecks reports the custom health checks that are missing from the Argo CD installation of an
 // Application.
-func (s *search) checkArgoHealthChecks(ctx context.Context, app manager) {
-	object := s.readManager(ctx, app)
+func (s *search) checkArgoHealthChecks(ctx context.Context, app gitOpsOwner) {
+	object := s.readGitOpsOwner(ctx, app)
 	if object == nil {
 		return
 	}

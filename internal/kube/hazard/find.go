@@ -125,17 +125,17 @@ type search struct {
 	clients                  *kube.Clients
 	nodes                    []Node
 	services                 []corev1.Service
-	configMaps               map[string]*corev1.ConfigMap    // a cache, by name
-	managers                 map[manager]*managerObject      // a cache
-	schemas                  map[*managerKind]*openAPISchema // a cache
-	needsGuard               bool                            // a GitOps tool applies a StatefulSet, so Rollcall's admission policy gitops-guard is needed
-	gitOpsCouldResetReplicas bool                            // a GitOps tool could reset the validators' replicas to the count in a manifest
+	configMaps               map[string]*corev1.ConfigMap        // a cache, by name
+	managers                 map[gitOpsOwner]*gitOpsOwnerObject  // a cache
+	schemas                  map[*gitOpsOwnerKind]*openAPISchema // a cache
+	needsGuard               bool                                // a GitOps tool applies a StatefulSet, so Rollcall's admission policy gitops-guard is needed
+	gitOpsCouldResetReplicas bool                                // a GitOps tool could reset the validators' replicas to the count in a manifest
 }
 
 func newSearch(c *kube.Clients, nodes []Node) *search {
 	return &search{
 		clients: c, nodes: nodes,
-		configMaps: map[string]*corev1.ConfigMap{}, managers: map[manager]*managerObject{}, schemas: map[*managerKind]*openAPISchema{},
+		configMaps: map[string]*corev1.ConfigMap{}, managers: map[gitOpsOwner]*gitOpsOwnerObject{}, schemas: map[*gitOpsOwnerKind]*openAPISchema{},
 	}
 }
 

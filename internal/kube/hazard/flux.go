@@ -21,11 +21,11 @@ import (
 // It reports settings with which Flux would revert Rollcall's changes, or report success before a commit is deployed.
 
 var (
-	kustomization = managerKind{
+	kustomization = gitOpsOwnerKind{
 		tool: "Flux", kind: "Kustomization", missingSettings: missingInKustomization,
 		resource: schema.GroupVersionResource{Group: "kustomize.toolkit.fluxcd.io", Version: "v1", Resource: "kustomizations"},
 	}
-	helmRelease = managerKind{
+	helmRelease = gitOpsOwnerKind{
 		tool: "Flux", kind: "HelmRelease", missingSettings: missingInHelmRelease,
 		resource: schema.GroupVersionResource{Group: "helm.toolkit.fluxcd.io", Version: "v2", Resource: "helmreleases"},
 	}
@@ -92,13 +92,13 @@ func missingRule(format string, requiredField versionedField, rules []fluxRule, 
 	return []missingSetting{{fmt.Sprintf(format, rule), describeRevert(set, paths), requiredField}}
 }
 
-func missingInKustomization(spec managerSpec, set *appsv1.StatefulSet, paths []string) []missingSetting {
+func missingInKustomization(spec gitOpsOwnerSpec, set *appsv1.StatefulSet, paths []string) []missingSetting {
 	return missingRule("%s", ignoreField, spec.Ignore, set, paths)
 }
 
 // missingInHelmRelease returns the settings that a HelmRelease lacks. A Helm upgrade disregards ignore rules, so a
 // post-renderer must remove the update strategy from the manifest.
-func missingInHelmRelease(spec managerSpec, set *appsv1.StatefulSet, paths []string) (all []missingSetting) {
+func missingInHelmRelease(spec gitOpsOwnerSpec, set *appsv1.StatefulSet, paths []string) (all []missingSetting) {
 	strategyRemoved := false
 	for _, r := range spec.PostRenderers {
 		strategyRemoved = strategyRemoved || slices.ContainsFunc(r.Kustomize.Patches, func(p fluxPatch) bool {
@@ -142,14 +142,16 @@ func (p fluxPatch) removesStrategy() bool {
 // checkFluxHealthChecks reports what is missing from the Kustomization that checks the health of the named
 // ValidatorNetwork. owner is the Kustomization that applies that ValidatorNetwork; owner.name is empty if a HelmRelease
 // applies the ValidatorNetwork instead.
-func (s *search) checkFluxHealthChecks(ctx context.Context, owner manager, name string, statefulSets []*appsv1.StatefulSet) {
-	kustomizations, err := s.listManagers(ctx, owner, "")
+func (s *search) checkFluxHealthChecks(ctx context.Context, owner gitOpsOwner, name string, statefulSets []*appsv1.StatefulSet) {
+	kustomizations, err := s.listGitOpsOwners(ctx, owner, "")
 	if err != nil {
 		s.addUnchecked(GitOpsHealthChecks, "cannot read Flux's health checks: %v", err)
 		return
 	}
 	const example = "examples/gitops/flux/cluster/health.yaml"
-	i := slices.IndexFunc(kustomizations, func(k managerObject) bool { return k.checksHealthOf(fluxReference{"ValidatorNetwork", name}, owner) })
+	i := slices.IndexFunc(kustomizations, func(k gitOpsOwnerObject) bool {
+		return k.checksHealthOf(fluxReference{"ValidatorNetwork", name}, owner)
+	})
 	if i < 0 {
 		s.add(Finding{
 			Kind: GitOpsHealthChecks, Message: "no Flux Kustomization waits for the network, so Flux reports success after a rollback",
@@ -169,11 +171,11 @@ func (s *search) checkFluxHealthChecks(ctx context.Context, owner manager, name 
 		}
 	}
 	for _, set := range statefulSets {
-		setOwner, _ := managerOf(set)
+		setOwner, _ := gitOpsOwnerOf(set)
 		if !healthChecker.checksHealthOf(fluxReference{"StatefulSet", set.Name}, setOwner) {
 			report("omit wait, and add to its healthChecks: {apiVersion: apps/v1, kind: StatefulSet, name: %s, namespace: %s}", set.Name, set.Namespace)
 		}
-		if setOwner.managerKind == &helmRelease {
+		if setOwner.gitOpsOwnerKind == &helmRelease {
 			release := setOwner
 			setOwner = s.kustomizationWaitingFor(ctx, kustomizations, release)
 			if setOwner.name == "" {
@@ -193,23 +195,23 @@ func (s *search) checkFluxHealthChecks(ctx context.Context, owner manager, name 
 
 // checksHealthOf reports whether a Kustomization checks the health of an object that owner applies. With spec.wait, a
 // Kustomization checks only the objects that it applies itself.
-func (k managerObject) checksHealthOf(object fluxReference, owner manager) bool {
+func (k gitOpsOwnerObject) checksHealthOf(object fluxReference, owner gitOpsOwner) bool {
 	if k.Spec.Wait {
-		return owner.managerKind == &kustomization && owner.name == k.Metadata.Name
+		return owner.gitOpsOwnerKind == &kustomization && owner.name == k.Metadata.Name
 	}
 	return slices.Contains(k.Spec.HealthChecks, object)
 }
 
 // kustomizationWaitingFor returns the Kustomization that waits for a HelmRelease; the zero value if there is none.
-func (s *search) kustomizationWaitingFor(ctx context.Context, all []managerObject, release manager) manager {
-	var owner manager
-	if object := s.readManager(ctx, release); object != nil {
-		owner, _ = managerOf(&object.Metadata)
+func (s *search) kustomizationWaitingFor(ctx context.Context, all []gitOpsOwnerObject, release gitOpsOwner) gitOpsOwner {
+	var owner gitOpsOwner
+	if object := s.readGitOpsOwner(ctx, release); object != nil {
+		owner, _ = gitOpsOwnerOf(&object.Metadata)
 	}
 	for _, k := range all {
 		if k.checksHealthOf(fluxReference{release.kind, release.name}, owner) {
-			return manager{&kustomization, k.Metadata.Namespace, k.Metadata.Name}
+			return gitOpsOwner{&kustomization, k.Metadata.Namespace, k.Metadata.Name}
 		}
 	}
-	return manager{}
+	return gitOpsOwner{}
 }

@@ -37,21 +37,21 @@ const (
 // SelfHealAdvice is the advice for a StatefulSet in which a GitOps tool reverts Rollcall's changes.
 const SelfHealAdvice = "give the tool the settings of " + gitOpsGuide + ", and install the GitOps guard"
 
-// manager identifies the Argo CD Application, Flux Kustomization or Flux HelmRelease that applies an object.
-type manager struct {
-	*managerKind
+// gitOpsOwner identifies the Argo CD Application, Flux Kustomization or Flux HelmRelease that applies an object.
+type gitOpsOwner struct {
+	*gitOpsOwnerKind
 	namespace, name string // the namespace is empty if it is unknown
 }
 
-func (m manager) String() string { return m.tool + " " + m.kind + " " + m.name }
+func (m gitOpsOwner) String() string { return m.tool + " " + m.kind + " " + m.name }
 
-// managerKind describes a kind of manager: Application, Kustomization or HelmRelease.
-type managerKind struct {
+// gitOpsOwnerKind describes a kind of manager: Application, Kustomization or HelmRelease.
+type gitOpsOwnerKind struct {
 	tool, kind string
 	resource   schema.GroupVersionResource
 	// missingSettings returns the settings that a manager's spec lacks for a StatefulSet. paths are the StatefulSet's
 	// fields that Rollcall sets.
-	missingSettings func(spec managerSpec, set *appsv1.StatefulSet, paths []string) []missingSetting
+	missingSettings func(spec gitOpsOwnerSpec, set *appsv1.StatefulSet, paths []string) []missingSetting
 }
 
 // missingSetting is a missing part of a spec, in YAML, and the consequence of its absence.
@@ -60,40 +60,40 @@ type missingSetting struct {
 	requiredField     versionedField // zero if every release of the tool has the field
 }
 
-// managerSpec has the relevant fields of an Application, a Kustomization and a HelmRelease.
-type managerSpec struct {
+// gitOpsOwnerSpec has the relevant fields of an Application, a Kustomization and a HelmRelease.
+type gitOpsOwnerSpec struct {
 	argoSpec
 	fluxSpec
 }
 
-// managerObject is the content of a manager, as read from the API server.
-type managerObject struct {
+// gitOpsOwnerObject is the content of a manager, as read from the API server.
+type gitOpsOwnerObject struct {
 	Metadata metav1.ObjectMeta
-	Spec     managerSpec
+	Spec     gitOpsOwnerSpec
 	Status   struct{ ControllerNamespace string }
 }
 
-// managerOf returns the manager that applies an object, and whether that manager reconciles the object.
-func managerOf(object metav1.Object) (manager, bool) {
+// gitOpsOwnerOf returns the manager that applies an object, and whether that manager reconciles the object.
+func gitOpsOwnerOf(object metav1.Object) (gitOpsOwner, bool) {
 	if m, found := applicationOf(object); found {
 		return m, true
 	}
-	for _, kind := range []*managerKind{&kustomization, &helmRelease} {
+	for _, kind := range []*gitOpsOwnerKind{&kustomization, &helmRelease} {
 		if group := kind.resource.Group; object.GetLabels()[group+"/name"] != "" {
-			m := manager{kind, object.GetLabels()[group+"/namespace"], object.GetLabels()[group+"/name"]}
+			m := gitOpsOwner{kind, object.GetLabels()[group+"/namespace"], object.GetLabels()[group+"/name"]}
 			return m, object.GetAnnotations()[group+"/reconcile"] != "disabled"
 		}
 	}
-	return manager{}, false
+	return gitOpsOwner{}, false
 }
 
 // checkGitOpsSettings reports the settings without which a tool reverts Rollcall's changes of a node's workload.
 func (s *search) checkGitOpsSettings(ctx context.Context, node Node) {
-	owner, managed := managerOf(node.StatefulSet)
+	owner, managed := gitOpsOwnerOf(node.StatefulSet)
 	if !managed {
 		return
 	}
-	object := s.readManager(ctx, owner)
+	object := s.readGitOpsOwner(ctx, owner)
 	// During an upgrade, Rollcall changes the Deployment's image, and the tool may revert it to the image in Git. The
 	// user cannot prevent that by committing the new image in advance, because a Deployment would restart its pod at
 	// once. So the only advice is to suspend the tool.
@@ -108,7 +108,7 @@ func (s *search) checkGitOpsSettings(ctx context.Context, node Node) {
 		return
 	}
 	s.needsGuard = true
-	if owner.managerKind == &argoApplication {
+	if owner.gitOpsOwnerKind == &argoApplication {
 		s.checkSyncOptions(owner, object, node)
 	}
 	if object == nil {
@@ -122,11 +122,11 @@ func (s *search) checkGitOpsSettings(ctx context.Context, node Node) {
 	scaledByRollcall := !node.IsFollower && workload.Replicas(node.StatefulSet) > 1
 	// A Helm upgrade disregards ignore rules, so no setting keeps a HelmRelease from resetting the replicas.
 	if scaledByRollcall &&
-		(owner.managerKind == &helmRelease || len(owner.missingSettings(object.Spec, node.StatefulSet, []string{replicasPath})) > 0) {
+		(owner.gitOpsOwnerKind == &helmRelease || len(owner.missingSettings(object.Spec, node.StatefulSet, []string{replicasPath})) > 0) {
 		s.gitOpsCouldResetReplicas = true
 	}
 	for _, missing := range owner.missingSettings(object.Spec, node.StatefulSet, paths) {
-		advice := s.adviceForField(ctx, owner.managerKind, missing.requiredField, remedy.New("add to its spec: %s", missing.yaml))
+		advice := s.adviceForField(ctx, owner.gitOpsOwnerKind, missing.requiredField, remedy.New("add to its spec: %s", missing.yaml))
 		s.add(Finding{Kind: GitOpsSelfHeal, Message: owner.String() + " " + missing.consequence, Advice: advice})
 	}
 }
@@ -151,14 +151,14 @@ func (s *search) checkGitOpsGuard(ctx context.Context) {
 	}
 }
 
-// readManager reads a manager, or returns nil if it cannot be read. That is common, because a manager is often in
+// readGitOpsOwner reads a manager, or returns nil if it cannot be read. That is common, because a manager is often in
 // another namespace or cluster.
-func (s *search) readManager(ctx context.Context, m manager) *managerObject {
+func (s *search) readGitOpsOwner(ctx context.Context, m gitOpsOwner) *gitOpsOwnerObject {
 	if object, known := s.managers[m]; known {
 		return object
 	}
-	all, err := s.listManagers(ctx, m, "metadata.name="+m.name)
-	all = slices.DeleteFunc(all, func(o managerObject) bool { return o.Metadata.Name != m.name })
+	all, err := s.listGitOpsOwners(ctx, m, "metadata.name="+m.name)
+	all = slices.DeleteFunc(all, func(o gitOpsOwnerObject) bool { return o.Metadata.Name != m.name })
 	s.managers[m] = nil
 	if err == nil && len(all) == 1 {
 		s.managers[m] = &all[0]
@@ -168,8 +168,8 @@ func (s *search) readManager(ctx context.Context, m manager) *managerObject {
 	return s.managers[m]
 }
 
-// listManagers lists the objects that have the kind and the namespace of m, and match a field selector.
-func (s *search) listManagers(ctx context.Context, m manager, selector string) (all []managerObject, _ error) {
+// listGitOpsOwners lists the objects that have the kind and the namespace of m, and match a field selector.
+func (s *search) listGitOpsOwners(ctx context.Context, m gitOpsOwner, selector string) (all []gitOpsOwnerObject, _ error) {
 	l, err := s.clients.Dynamic.Resource(m.resource).Namespace(m.namespace).List(ctx, metav1.ListOptions{FieldSelector: selector})
 	if err != nil {
 		return nil, err
@@ -185,7 +185,7 @@ func (s *search) listManagers(ctx context.Context, m manager, selector string) (
 // whether the deployment has succeeded.
 func FindHealthCheckGaps(ctx context.Context, clients *kube.Clients, vnet *v1alpha1.ValidatorNetwork, statefulSets []*appsv1.StatefulSet) Report {
 	scan := newSearch(clients, nil)
-	owner, managed := managerOf(vnet)
+	owner, managed := gitOpsOwnerOf(vnet)
 	if !managed {
 		return Report{}
 	}
@@ -197,13 +197,13 @@ func FindHealthCheckGaps(ctx context.Context, clients *kube.Clients, vnet *v1alp
 			Advice: driftTemplatesAdvice,
 		})
 	}
-	switch owner.managerKind {
+	switch owner.gitOpsOwnerKind {
 	case &argoApplication:
 		scan.checkArgoHealthChecks(ctx, owner)
 	case &kustomization:
 		scan.checkFluxHealthChecks(ctx, owner, vnet.Name, statefulSets)
 	default: // the Kustomization of a HelmRelease may be in any namespace
-		scan.checkFluxHealthChecks(ctx, manager{managerKind: &kustomization}, vnet.Name, statefulSets)
+		scan.checkFluxHealthChecks(ctx, gitOpsOwner{gitOpsOwnerKind: &kustomization}, vnet.Name, statefulSets)
 	}
 	return scan.Report
 }

@@ -49,7 +49,7 @@ func (s openAPISchema) has(path string) bool {
 // adviceForField adapts advice that tells the user to set a field. It returns the advice unchanged if the installed
 // tool supports the field, and otherwise advises an upgrade of the tool. If support is unknown, it adds the minimum
 // version to the advice.
-func (s *search) adviceForField(ctx context.Context, kind *managerKind, field versionedField, advice remedy.Advice) remedy.Advice {
+func (s *search) adviceForField(ctx context.Context, kind *gitOpsOwnerKind, field versionedField, advice remedy.Advice) remedy.Advice {
 	if field == (versionedField{}) {
 		return advice
 	}
@@ -69,7 +69,7 @@ func (s *search) adviceForField(ctx context.Context, kind *managerKind, field ve
 
 // readSchema returns the schema of a kind from the API server's OpenAPI document; nil if it is unavailable. Every user
 // has permission to read that document, whereas reading the CRD needs a permission.
-func (s *search) readSchema(ctx context.Context, kind *managerKind) *openAPISchema {
+func (s *search) readSchema(ctx context.Context, kind *gitOpsOwnerKind) *openAPISchema {
 	client := s.clients.Kube.Discovery().RESTClient()
 	if client == nil {
 		return nil

@@ -34,12 +34,12 @@ type visitor func(g Guard, name string) (*budgetState, error)
 // concurrently, so an unresponsive cluster does not delay the others.
 func (g Guard) visitAllClusters(visitBudget visitor) (all []*budgetState, errs []error) {
 	if len(g.Clusters) == 0 {
-		return g.visitOwnCluster(visitBudget)
+		return g.visitOneCluster(visitBudget)
 	}
 	found, failed := make([][]*budgetState, len(g.Clusters)), make([][]error, len(g.Clusters))
 	var visits sync.WaitGroup
 	for i, c := range g.Clusters {
-		visits.Go(func() { found[i], failed[i] = g.forCluster(c.Name).visitOwnCluster(visitBudget) })
+		visits.Go(func() { found[i], failed[i] = g.forCluster(c.Name).visitOneCluster(visitBudget) })
 	}
 	visits.Wait()
 	for i, c := range g.Clusters {
@@ -62,8 +62,8 @@ func (g Guard) visitAllClusters(visitBudget visitor) (all []*budgetState, errs [
 	return all, errs
 }
 
-// visitOwnCluster calls visitBudget for each budget in the cluster on which g acts.
-func (g Guard) visitOwnCluster(visitBudget visitor) (all []*budgetState, errs []error) {
+// visitOneCluster calls visitBudget for each budget in the cluster on which g acts.
+func (g Guard) visitOneCluster(visitBudget visitor) (all []*budgetState, errs []error) {
 	for _, name := range g.Budgets {
 		if b, err := visitBudget(g, name); err != nil {
 			errs = append(errs, err)

@@ -65,8 +65,8 @@ func (s setting) closed() setting {
 
 func (s setting) equals(other setting) bool { return reflect.DeepEqual(s, other) }
 
-// closure is the content of ClosureAnnotation: the record that a budget is closed.
-type closure struct {
+// closedRecord is the content of ClosureAnnotation: the record that a budget is closed.
+type closedRecord struct {
 	setting            // the original setting
 	Reason   string    `json:"why"`
 	ClosedAt time.Time `json:"since"`
@@ -77,7 +77,7 @@ type closure struct {
 	OpenerID string `json:"claim,omitempty"`
 }
 
-func (h *closure) encode() string {
+func (h *closedRecord) encode() string {
 	b, _ := json.Marshal(h) // this type has no value that JSON cannot encode
 	return string(b)
 }
@@ -110,7 +110,7 @@ func (g Guard) Close(ctx context.Context, reason string) (earliestClosedAt time.
 // budgetState is a PodDisruptionBudget as it was read.
 type budgetState struct {
 	*policyv1.PodDisruptionBudget
-	closure  *closure // nil while the budget is open
+	closure  *closedRecord // nil while the budget is open
 	original Budget
 }
 
@@ -158,8 +158,10 @@ func (g Guard) read(ctx context.Context, name string) (*budgetState, error) {
 }
 
 // decideToClose returns a decide function for write that closes a budget with a reason.
-func (g Guard) decideToClose(reason string) func(*budgetState) *closure {
-	return func(b *budgetState) *closure { return nextClosure(b.PodDisruptionBudget, b.closure, reason, g.Now()) }
+func (g Guard) decideToClose(reason string) func(*budgetState) *closedRecord {
+	return func(b *budgetState) *closedRecord {
+		return nextClosure(b.PodDisruptionBudget, b.closure, reason, g.Now())
+	}
 }
 
 // maxWriteAttempts bounds the retries after conflicts with the disruption controller, which also writes the budget.
@@ -167,7 +169,7 @@ const maxWriteAttempts = 10
 
 // write updates a budget by compare-and-swap, and returns its new state. decide returns the closure that the budget
 // should have, or nil to open the budget. current is the state to start from; if it is nil, write reads the budget.
-func (g Guard) write(ctx context.Context, name string, current *budgetState, decide func(*budgetState) *closure) (_ *budgetState, err error) {
+func (g Guard) write(ctx context.Context, name string, current *budgetState, decide func(*budgetState) *closedRecord) (_ *budgetState, err error) {
 	for range maxWriteAttempts {
 		if current == nil {
 			if current, err = g.read(ctx, name); err != nil {
@@ -197,7 +199,7 @@ func (g Guard) write(ctx context.Context, name string, current *budgetState, dec
 	return nil, fault.New(fault.Transient, "patch PodDisruptionBudget %s: too many conflicting updates", name)
 }
 
-func (g Guard) logChange(name string, before, after *closure) {
+func (g Guard) logChange(name string, before, after *closedRecord) {
 	switch {
 	case after != nil && after.OpenerID != "": // Open is about to open the budget, and that write is logged instead
 	case cmp.Or(after, before) != nil && !cmp.Or(after, before).QueuedAt.IsZero():
@@ -210,12 +212,12 @@ func (g Guard) logChange(name string, before, after *closure) {
 }
 
 // readClosure parses a budget's ClosureAnnotation. It returns nil if there is none.
-func readClosure(object *policyv1.PodDisruptionBudget) (*closure, error) {
+func readClosure(object *policyv1.PodDisruptionBudget) (*closedRecord, error) {
 	text, ok := object.Annotations[ClosureAnnotation]
 	if !ok {
 		return nil, nil
 	}
-	h := &closure{}
+	h := &closedRecord{}
 	if err := json.Unmarshal([]byte(text), h); err != nil {
 		return nil, fault.New(fault.Config, "read annotation %s of PodDisruptionBudget %s", ClosureAnnotation, object.Name).Wrap(err).
 			WithAdvice("set minAvailable or maxUnavailable to the intended value, then remove the annotation")
@@ -226,7 +228,7 @@ func readClosure(object *policyv1.PodDisruptionBudget) (*closure, error) {
 // originalSetting returns the setting that the user has chosen for a budget. That is normally the setting in the
 // recorded closure. But suppose that the guard has closed the budget with maxUnavailable: 0, and the budget now has
 // maxUnavailable: 2. Then the user has edited the closed budget, and the edited setting is returned.
-func originalSetting(object *policyv1.PodDisruptionBudget, recorded *closure) setting {
+func originalSetting(object *policyv1.PodDisruptionBudget, recorded *closedRecord) setting {
 	current := settingOf(object)
 	if recorded != nil && current.equals(recorded.closed()) {
 		return recorded.setting
@@ -236,12 +238,12 @@ func originalSetting(object *policyv1.PodDisruptionBudget, recorded *closure) se
 
 // nextClosure returns the closure that a budget should have for the given reason, or nil if the budget should have its
 // original setting. A budget whose original setting allows no eviction needs no closure.
-func nextClosure(object *policyv1.PodDisruptionBudget, before *closure, reason string, now time.Time) *closure {
+func nextClosure(object *policyv1.PodDisruptionBudget, before *closedRecord, reason string, now time.Time) *closedRecord {
 	original := originalSetting(object, before)
 	if reason == "" || object.Annotations[GuardSwitchAnnotation] == "off" || original.equals(original.closed()) {
 		return nil
 	}
-	next := &closure{setting: original, Reason: reason, ClosedAt: now.UTC().Truncate(time.Second)}
+	next := &closedRecord{setting: original, Reason: reason, ClosedAt: now.UTC().Truncate(time.Second)}
 	if before != nil {
 		next.ClosedAt = before.ClosedAt
 	}
@@ -256,7 +258,7 @@ func nextClosure(object *policyv1.PodDisruptionBudget, before *closure, reason s
 
 // patchFor returns the merge patch that changes a budget's closure from before to after, or nil if nothing changes. A
 // nil closure means an open budget.
-func patchFor(object *policyv1.PodDisruptionBudget, before, after *closure) map[string]map[string]any {
+func patchFor(object *policyv1.PodDisruptionBudget, before, after *closedRecord) map[string]map[string]any {
 	current, desired := settingOf(object), originalSetting(object, before)
 	if after != nil {
 		desired = after.closed()

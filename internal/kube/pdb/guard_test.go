@@ -61,7 +61,7 @@ func TestABudgetGetsItsOwnSettingBack(t *testing.T) {
 			h, err := readClosure(b)
 			require.NoError(t, err)
 			if guarded {
-				require.Equal(t, closure{setting: c.own, Reason: "validator-2 is silent", ClosedAt: time.Date(2026, 1, 1, 0, 1, 0, 0, time.UTC)}, *h)
+				require.Equal(t, closedRecord{setting: c.own, Reason: "validator-2 is silent", ClosedAt: time.Date(2026, 1, 1, 0, 1, 0, 0, time.UTC)}, *h)
 			}
 			require.Equal(t, guarded, step(t, b, "", 4))
 			require.Equal(t, c.own, settingOf(b))

@@ -95,8 +95,8 @@ func (o *writeResults) recheck(ctx context.Context, observe func(context.Context
 }
 
 // decideToClaim returns a decide function for write that marks a closed budget with a claim.
-func (g Guard) decideToClaim(claim string) func(*budgetState) *closure {
-	return func(b *budgetState) *closure {
+func (g Guard) decideToClaim(claim string) func(*budgetState) *closedRecord {
+	return func(b *budgetState) *closedRecord {
 		if b.closure == nil {
 			return nil
 		}
@@ -110,8 +110,8 @@ func (g Guard) decideToClaim(claim string) func(*budgetState) *closure {
 
 // decideToOpen returns a decide function for write that opens a budget, unless another writer has closed it or removed
 // the claim.
-func (g Guard) decideToOpen(claim string) func(*budgetState) *closure {
-	return func(b *budgetState) *closure {
+func (g Guard) decideToOpen(claim string) func(*budgetState) *closedRecord {
+	return func(b *budgetState) *closedRecord {
 		if b.closure == nil || b.closure.OpenerID == claim || b.isGuardOff() {
 			return nil
 		}

@@ -150,7 +150,9 @@ func (w commonWorkloads) addUnreadableNodes(ctx context.Context, states *NodeSta
 	}
 	// The network can do without non-validator nodes, and without validators that have been removed.
 	needed := slices.DeleteFunc(slices.Clone(nodes), states.Layout.ToleratesUnreachableCluster)
-	if slices.ContainsFunc(needed, func(ordinal int) bool { return w.toleratesUnreadable == nil || !w.toleratesUnreadable(ordinal) }) {
+	if slices.ContainsFunc(needed, func(ordinal int) bool {
+		return w.toleratesUnreadableCluster == nil || !w.toleratesUnreadableCluster(ordinal)
+	}) {
 		return unreadableClusterError(states.Layout, cluster, needed, cause)
 	}
 	for _, ordinal := range nodes {

@@ -59,9 +59,9 @@ func showsCosmovisor(container corev1.Container) bool {
 	return isEntrypoint || setsVariable(container, detectedVariable) || cosmovisorCommand.MatchString(line)
 }
 
-// MightHideCosmovisor reports whether a pod of these validators sets DAEMON_NAME, while neither its
+// IsCosmovisorUncertain reports whether a pod of these validators sets DAEMON_NAME, while neither its
 // command nor spec.workload.cosmovisor shows whether Cosmovisor runs.
-func (u *NodeStates) MightHideCosmovisor(ordinals roster.Ordinals) bool {
+func (u *NodeStates) IsCosmovisorUncertain(ordinals roster.Ordinals) bool {
 	return slices.ContainsFunc(u.NodesOf(ordinals), func(ordinal int) bool { return suggestsCosmovisor(u.Layout, NodeContainer(u.ByOrdinal[ordinal].Pod)) })
 }
 

@@ -38,6 +38,6 @@ func TestCosmovisorIsDetectedOrSpecified(t *testing.T) {
 		u.setPod(0, &corev1.Pod{Spec: trimPodSpec(&corev1.Pod{Spec: set.Spec.Template.Spec})})
 		require.Equal(t, c.want, u.AllRunCosmovisor(roster.Ordinals{0}), name)
 		require.Equal(t, c.want || c.hidden, u.ByOrdinal[0].MightRunCosmovisor(), name)
-		require.Equal(t, c.hidden, u.MightHideCosmovisor(roster.Ordinals{0}), name)
+		require.Equal(t, c.hidden, u.IsCosmovisorUncertain(roster.Ordinals{0}), name)
 	}
 }

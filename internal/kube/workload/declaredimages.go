@@ -14,10 +14,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube"
 )
 
-// declaredImages undoes, in memory, the changes that admission webhooks make to the images of pods. A webhook may add a
+// declaredImageRestorer undoes, in memory, the changes that admission webhooks make to the images of pods. A webhook may add a
 // registry mirror or a digest to an image, which then no longer equals the image in the pod template, in a user's
 // command or in the network's status. The zero value is ready to use.
-type declaredImages struct {
+type declaredImageRestorer struct {
 	mutex      sync.Mutex
 	byRevision map[string]string // a cache; the image of a revision never changes
 }
@@ -25,7 +25,7 @@ type declaredImages struct {
 // restore sets the image of each pod's chain node container to the image that the pod's revision declares. That is
 // usually the image of the current pod template. restore reads a revision from the API server only if the pod has
 // another image, and may also have another revision.
-func (d *declaredImages) restore(ctx context.Context, clients *kube.Clients, states *NodeStates) (err error) {
+func (d *declaredImageRestorer) restore(ctx context.Context, clients *kube.Clients, states *NodeStates) (err error) {
 	for _, ordinal := range slices.Sorted(maps.Keys(states.ByOrdinal)) {
 		state := states.ByOrdinal[ordinal]
 		if state.PodRevision == "" || state.TemplateImage == "" {
@@ -53,7 +53,7 @@ func (d *declaredImages) restore(ctx context.Context, clients *kube.Clients, sta
 
 // imageOfRevision returns the chain node's image in a revision. It is empty if the revision is gone, or if the client
 // lacks the permission to read revisions, as a read-only user does.
-func (d *declaredImages) imageOfRevision(ctx context.Context, clients *kube.Clients, revision string) (string, error) {
+func (d *declaredImageRestorer) imageOfRevision(ctx context.Context, clients *kube.Clients, revision string) (string, error) {
 	d.mutex.Lock()
 	image, known := d.byRevision[revision]
 	d.mutex.Unlock()

@@ -24,7 +24,7 @@ type namedWorkloads struct {
 	clients    *kube.Clients
 	copySource string // the StatefulSet to copy; empty if another tool creates the workloads
 	secret     string // spec.keys.secret
-	images     declaredImages
+	images     declaredImageRestorer
 	// hasRunInMultiCluster is true if the ValidatorNetwork has spec.clusters, and at least one of its validators has
 	// joined the chain.
 	hasRunInMultiCluster bool

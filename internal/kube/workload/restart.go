@@ -40,8 +40,8 @@ type Replacement struct {
 	// If it is true, OnDelete stays in place after the restart (the StatefulSet is pinned), so that pods that are
 	// recreated later get that revision too.
 	KeepPinned bool
-	// IsSurplus is true if a scale-down follows, so that no successor is intended.
-	IsSurplus bool
+	// ScaleDownFollows is true if a scale-down follows, so that no successor is intended.
+	ScaleDownFollows bool
 	// Deadline is when the checks that permit the deletion expire. Zero means never.
 	Deadline time.Time
 	// Recheck is called immediately before the deletion. If it returns an error, the pod is not deleted. It may be nil.
@@ -72,10 +72,10 @@ func Revision(pod *corev1.Pod) string {
 type commonWorkloads struct {
 	client *kube.Clients
 	layout roster.Layout
-	// toleratesUnreadable reports whether the caller of List accepts that a node's cluster cannot be read. If it is nil,
+	// toleratesUnreadableCluster reports whether the caller of List accepts that a node's cluster cannot be read. If it is nil,
 	// the caller accepts that for no node.
-	toleratesUnreadable func(ordinal int) bool
-	replicaSetTemplates *sync.Map // the cache for deployment.templates
+	toleratesUnreadableCluster func(ordinal int) bool
+	replicaSetTemplates        *sync.Map // the cache for deployment.templates
 }
 
 // maxConcurrentWorkloads bounds the workloads that are changed concurrently. Sequential changes would be slow: each
@@ -129,7 +129,7 @@ func (w commonWorkloads) Recreate(ctx context.Context, replacements []Replacemen
 // recreateByRevision restarts the pods in groups, one for each requested revision, because each revision may need
 // another update strategy.
 func (w *statefulSet) recreateByRevision(ctx context.Context, replacements []Replacement, auth WriteAuth) error {
-	if replacements[0].IsSurplus {
+	if replacements[0].ScaleDownFollows {
 		return w.deletePods(ctx, replacements, false /* wait */, auth)
 	}
 	podsByRevision := map[string][]Replacement{}

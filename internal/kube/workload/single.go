@@ -39,7 +39,7 @@ const KeepReplicasAnnotation = "rollcall.dev/kept"
 type SingleStatefulSet struct {
 	statefulSet
 	commonWorkloads
-	images declaredImages
+	images declaredImageRestorer
 }
 
 // statefulSet reads and writes one StatefulSet.

@@ -111,7 +111,7 @@ func NewAllowingUnreadableFor(c *kube.Clients, vnet *v1alpha1.ValidatorNetwork, 
 		}
 	}
 	single := NewSingle(c, layout)
-	single.toleratesUnreadable = mayBeUnreadable
+	single.toleratesUnreadableCluster = mayBeUnreadable
 	return single
 }
 

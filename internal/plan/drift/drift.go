@@ -132,7 +132,7 @@ func Find(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, options Opti
 	f.reportTransactions()
 	requested := f.reportRequestedWork()
 	f.selectRepair()
-	if requested != nil && f.runsBeforeSetRepair(requested) {
+	if requested != nil && f.runsBeforeScalingRepair(requested) {
 		f.Repair, f.BlockedReason = requested, remedy.None
 	}
 	if f.Repair != nil && !f.Repair.IsResumption && f.isScaledToZero() {

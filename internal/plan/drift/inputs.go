@@ -60,6 +60,6 @@ func (f *finder) describeNode(w io.Writer, ordinal int, state workload.NodeState
 	}
 	if validator := f.observed.Get(ordinal); validator != nil {
 		fmt.Fprintln(w, validator.Identity.Address, validator.Identity.Operator, validator.StakingRecord.Status, validator.SetEntry != nil,
-			f.observed.CountsAsLive(validator.Identity.Address), validator.KeySupplied)
+			f.observed.CountsAsLive(validator.Identity.Address), validator.HasSuppliedKey)
 	}
 }

@@ -78,14 +78,14 @@ func (f *finder) reportRequestedWork() (next *Repair) {
 	return next
 }
 
-// runsBeforeSetRepair reports whether unfinished requested work runs before the repair of the validator set.
+// runsBeforeScalingRepair reports whether unfinished requested work runs before the repair of the validator set.
 //
 // An upgrade always runs first. Other requested work also runs first, except in two cases:
 //   - The chain is halted. The requested work cannot be verified without blocks, so the repair must first bring the
 //     missing pods back.
 //   - The requested work was refused last time, and the repair need not wait for a backoff. The repair may restore the
 //     voting power that the requested work needs.
-func (f *finder) runsBeforeSetRepair(requested *Repair) bool {
+func (f *finder) runsBeforeScalingRepair(requested *Repair) bool {
 	if f.Repair == nil || operation.Get(requested.Operation).WaitsForHeight {
 		return true
 	}

@@ -79,7 +79,7 @@ func (f *finder) reportDesiredCountChange(request network.DesiredCount, desired,
 // reportScaled reports a StatefulSet whose replica count differs from the desired count.
 func (f *finder) reportScaled(request network.DesiredCount, desired, running int) {
 	f.repairNeeded = true
-	if f.desiredIsNewer(request) {
+	if f.isDesiredCountNewerThanReplicas(request) {
 		f.reportDesiredCountChange(request, desired, running)
 		return
 	}
@@ -110,9 +110,9 @@ func (f *finder) reportScaled(request network.DesiredCount, desired, running int
 	}
 }
 
-// desiredIsNewer reports whether the desired count was set after the StatefulSet was last scaled. The later change
+// isDesiredCountNewerThanReplicas reports whether the desired count was set after the StatefulSet was last scaled. The later change
 // is taken as the user's intent.
-func (f *finder) desiredIsNewer(request network.DesiredCount) bool {
+func (f *finder) isDesiredCountNewerThanReplicas(request network.DesiredCount) bool {
 	if request.ChangedBy != nil {
 		return true
 	}

@@ -17,7 +17,7 @@ import (
 // isUrgent reports whether postponing a repair could get a validator jailed, or could cause or prolong a halt.
 func (f *finder) isUrgent(repair *Repair) bool {
 	if !repair.IsResumption {
-		return f.observed == nil || operation.Get(repair.Operation).TargetsCount() && len(plan.MissingPods(f.vnet, f.observed.NodeStates, f.desired)) > 0
+		return f.observed == nil || operation.Get(repair.Operation).HasCountAsGoal() && len(plan.MissingPods(f.vnet, f.observed.NodeStates, f.desired)) > 0
 	}
 	if f.preparesUpgrade(repair) {
 		return true
@@ -25,7 +25,7 @@ func (f *finder) isUrgent(repair *Repair) bool {
 	return slices.ContainsFunc(network.NodesInTransition(f.vnet), func(ordinal int) bool {
 		pending := network.TransitionOf(f.vnet, ordinal)
 		return pending.Stalled == "" && transition.TraitsOf(pending).FinishingOperation == repair.Operation &&
-			(f.mayEndHalt(ordinal, pending) || f.nearsJail(ordinal, pending))
+			(f.mayEndHalt(ordinal, pending) || f.risksJail(ordinal, pending))
 	})
 }
 
@@ -52,10 +52,10 @@ func (f *finder) mayEndHalt(ordinal int, pending *v1alpha1.Transition) bool {
 	return transition.TraitsOf(pending).IsRollback && !rolledBack
 }
 
-// nearsJail reports whether a validator may be missing blocks, and so risks being jailed, until a node's transition is
+// risksJail reports whether a validator may be missing blocks, and so risks being jailed, until a node's transition is
 // finished. It considers the node's own validator, and the validators that have no other connection to the chain than
 // this node.
-func (f *finder) nearsJail(ordinal int, pending *v1alpha1.Transition) bool {
+func (f *finder) risksJail(ordinal int, pending *v1alpha1.Transition) bool {
 	// Suppose that no node responds, and the ValidatorNetwork has a single validator. That only shows that this
 	// validator's node is down. Validators that others run may be continuing the chain, so this validator may be
 	// missing blocks. A run can still bring its node back.

@@ -75,8 +75,8 @@ type ImageDeployment struct {
 	ChainResumed bool
 	// StartedByUser is true if a user has started this run. HaltedNodes then always get Image, even if ChainResumed is true.
 	StartedByUser bool
-	// IsLateCleanup is true if an automatic run finishes an upgrade that was applied before the run began.
-	IsLateCleanup bool
+	// FinishesEarlierUpgrade is true if an automatic run finishes an upgrade that was applied before the run began.
+	FinishesEarlierUpgrade bool
 	// HaltHeightsToRemove are the values of the halt-height setting that are removed from the pod templates.
 	HaltHeightsToRemove []int64
 }
@@ -152,7 +152,7 @@ func (f *Planner) chooseBase(deployment ImageDeployment, update *workload.Update
 		}
 	// The update writes no image, but nodes of the StatefulSet restart now.
 	case slices.ContainsFunc(decision.nodes, deployment.HaltedNodes.Has):
-		if deployment.IsLateCleanup && deployment.Image != "" &&
+		if deployment.FinishesEarlierUpgrade && deployment.Image != "" &&
 			!f.states.SharesStatefulSet(update.Ordinal) && f.HasFailedTemplate(update.Ordinal) {
 			update.BaseRevision, update.Image = decision.base, deployment.Image
 		}

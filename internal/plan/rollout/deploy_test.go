@@ -48,9 +48,9 @@ func TestWhatADeploymentWritesToTheStatefulSetOfANode(t *testing.T) {
 		"afterwards it stays pending":          {own.with(upgradedFrom("t0")), ImageDeployment{Image: "v2", Bases: bases, ChainResumed: true}, plan{Image: "v2"}},
 		"unless it would be pinned":            {own.with(upgradedFrom("a0", "t0")), ImageDeployment{Image: "v2", Bases: bases, ChainResumed: true}, plan{Image: "v2", BaseRevision: "a0", Strategy: pin}},
 		"or has failed":                        {own.with(upgradedFrom("t0"), hasFailed("t0")), ImageDeployment{Image: "v2", Bases: bases, ChainResumed: true}, plan{Image: "v2", BaseRevision: "a0"}},
-		"a late run keeps a working template":  {own.with(), ImageDeployment{Image: "v1", IsLateCleanup: true, HaltedNodes: node}, plan{Strategy: pin}},
-		"a late run keeps a shared template":   {shared.with(hasFailed("t")), ImageDeployment{Image: "v1", IsLateCleanup: true, HaltedNodes: node}, plan{Strategy: pin}},
-		"a late run without an image keeps it": {own.with(hasFailed("t0")), ImageDeployment{IsLateCleanup: true, HaltedNodes: node}, plan{Strategy: pin}},
+		"a late run keeps a working template":  {own.with(), ImageDeployment{Image: "v1", FinishesEarlierUpgrade: true, HaltedNodes: node}, plan{Strategy: pin}},
+		"a late run keeps a shared template":   {shared.with(hasFailed("t")), ImageDeployment{Image: "v1", FinishesEarlierUpgrade: true, HaltedNodes: node}, plan{Strategy: pin}},
+		"a late run without an image keeps it": {own.with(hasFailed("t0")), ImageDeployment{FinishesEarlierUpgrade: true, HaltedNodes: node}, plan{Strategy: pin}},
 
 		"a pin keeps the revision that follows": {world{pods: "baa", each: true}.with(upgradedFrom("a0")), ImageDeployment{UpgradedNodes: node}, plan{BaseRevision: "b0", Strategy: pin}},
 		"a pin keeps a template that runs":      {world{pods: "taa", each: true}.with(upgradedFrom("a0")), ImageDeployment{UpgradedNodes: node}, plan{Strategy: pin}},

@@ -131,7 +131,7 @@ func (f *Planner) HasFailedTemplate(nodes ...int) bool {
 func (f *Planner) RevisionsOfSameChange(node int, revision string) []string {
 	revisions := []string{revision}
 	for _, ordinal := range f.states.ExpectedNodes() {
-		unproven := f.states.ByOrdinal[ordinal].IsOutdated || f.isUnverifiedWith(ordinal, revision)
+		unproven := f.states.ByOrdinal[ordinal].IsOutdated || f.isInSameUnverifiedChange(ordinal, revision)
 		failsWithNode := roster.IsFollower(ordinal) || !roster.IsFollower(node)
 		otherSet := f.states.SharedStatefulSet == nil || !f.states.InSameStatefulSet(ordinal, node)
 		if ordinal != node && unproven &&
@@ -142,12 +142,12 @@ func (f *Planner) RevisionsOfSameChange(node int, revision string) []string {
 	return revisions
 }
 
-// isUnverifiedWith reports whether a node's pod template belongs to the same rolling restart as the given revision of
+// isInSameUnverifiedChange reports whether a node's pod template belongs to the same rolling restart as the given revision of
 // another StatefulSet, and no validator has signed with that change yet.
 //
 // Suppose that a jailed validator restarts first. Its pod is now up to date, but has proven nothing, because a jailed
 // validator does not sign. If the next validator fails, the jailed validator's template must count as failed too.
-func (f *Planner) isUnverifiedWith(node int, revision string) bool {
+func (f *Planner) isInSameUnverifiedChange(node int, revision string) bool {
 	record, template := network.RolloutOf(f.vnet, revision), f.states.ByOrdinal[node].TemplateRevision
 	return record != nil && record.State == v1alpha1.RolloutAccepted &&
 		template != revision && slices.Contains(record.Revisions, template)

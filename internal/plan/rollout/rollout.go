@@ -53,7 +53,7 @@ func (f *Planner) ProvenRevision(node int) string {
 	case pending == nil, pending.FromRevision == "":
 	case transition.TraitsOf(pending).IsRollback:
 		return pending.ToRevision
-	case replacedWithoutTrial(pending, state) && UpgradeThatOutdatesPod(f.vnet, state) == nil:
+	case replacedWithoutRollback(pending, state) && UpgradeThatOutdatesPod(f.vnet, state) == nil:
 		return state.PodRevision
 	case pending.FromRevision != state.PodRevision:
 		return pending.FromRevision
@@ -64,9 +64,9 @@ func (f *Planner) ProvenRevision(node int) string {
 	return state.PodRevision
 }
 
-// replacedWithoutTrial reports whether a node's pod was replaced by a transition that is never rolled back, such as an
+// replacedWithoutRollback reports whether a node's pod was replaced by a transition that is never rolled back, such as an
 // upgrade or a recovery.
-func replacedWithoutTrial(pending *v1alpha1.Transition, state workload.NodeState) bool {
+func replacedWithoutRollback(pending *v1alpha1.Transition, state workload.NodeState) bool {
 	withoutTrial := transition.TraitsOf(pending).RestartsAtHalt || transition.TraitsOf(pending).ReplacesData && pending.NoRollback
 	return withoutTrial && state.Pod != nil && string(state.Pod.UID) != pending.Pod
 }
@@ -157,7 +157,7 @@ func (f *Planner) decisionFor(node int) *statefulSetDecision {
 		decision.nodes = slices.DeleteFunc(slices.Sorted(maps.Keys(f.states.ByOrdinal)),
 			func(ordinal int) bool { return !f.states.InSameStatefulSet(ordinal, node) })
 	}
-	f.chooseSetBase(decision)
+	f.chooseStatefulSetBase(decision)
 	for _, ordinal := range append(slices.Clip(decision.nodes), node) {
 		f.decisions[ordinal] = decision
 	}
@@ -172,8 +172,8 @@ type candidate struct {
 	power, nodes int64 // the voting power and the number of the nodes that need the revision
 }
 
-// chooseSetBase sets the base revision of a StatefulSet by rule 4 of the package comment.
-func (f *Planner) chooseSetBase(decision *statefulSetDecision) {
+// chooseStatefulSetBase sets the base revision of a StatefulSet by rule 4 of the package comment.
+func (f *Planner) chooseStatefulSetBase(decision *statefulSetDecision) {
 	candidates := map[string]candidate{}
 	for _, ordinal := range decision.nodes {
 		state, revision, entry := f.states.ByOrdinal[ordinal], f.RequiredRevision(ordinal), network.RosterEntryOf(f.vnet, ordinal)

@@ -115,7 +115,7 @@ func TestOnlyARunWithoutAUserRevertsAFailedTemplateThatHasTheImage(t *testing.T)
 	t.Parallel()
 	for late, want := range map[bool]string{true: "a0", false: ""} {
 		f := world{pods: "aaa", each: true, change: v1alpha1.RolloutFailed}.facts()
-		plans := f.UpdatesToDeploy(ImageDeployment{Image: "v1", ChainResumed: true, IsLateCleanup: late, Nodes: roster.Ordinals{0}, HaltedNodes: roster.Ordinals{0}})
+		plans := f.UpdatesToDeploy(ImageDeployment{Image: "v1", ChainResumed: true, FinishesEarlierUpgrade: late, Nodes: roster.Ordinals{0}, HaltedNodes: roster.Ordinals{0}})
 		require.Equal(t, want, plans[0].BaseRevision)
 	}
 }

@@ -34,7 +34,7 @@ func ToUnsignedTx(prepared *v1alpha1.PreparedTx) chain.UnsignedTx {
 
 // SubmitParameters returns the parameters of the operation that sends a prepared transaction.
 func SubmitParameters(prepared *v1alpha1.PreparedTx) operation.Values {
-	if operation.Get(prepared.Operation).TargetsCount() {
+	if operation.Get(prepared.Operation).HasCountAsGoal() {
 		return operation.Values{operation.ParamValidators: strconv.Itoa(int(prepared.Validators))}
 	}
 	return operation.Values{operation.ParamNames: strings.Join(prepared.Names, ",")}
@@ -62,7 +62,7 @@ func CheckTxSubmittable(n *v1alpha1.ValidatorNetwork, ordinal int) error {
 			WithAdvice("if its run did not finish, run: %s", remedy.Run(prepared.Operation, SubmitParameters(prepared)))
 	case prepared.Obsolete || !agreesWithMembers(n, name, prepared.Kind):
 		return staleErr.Because("the validator's state or the members have changed since it was prepared")
-	case operation.Get(prepared.Operation).TargetsCount() && count != prepared.Validators:
+	case operation.Get(prepared.Operation).HasCountAsGoal() && count != prepared.Validators:
 		return staleErr.Because("it was prepared for %d validators, but the desired count is now %d", prepared.Validators, count)
 	}
 	return nil

@@ -39,8 +39,8 @@ type RolloutProgress struct {
 	OtherWork string
 }
 
-// IsOnlyReported reports whether pod templates are pending that reconcile is not going to deploy automatically.
-func (p RolloutProgress) IsOnlyReported() bool {
+// IsNotDeployedAutomatically reports whether pod templates are pending that reconcile is not going to deploy automatically.
+func (p RolloutProgress) IsNotDeployedAutomatically() bool {
 	return p.State == RolloutStaged || p.State == RolloutBlocked
 }
 

@@ -36,7 +36,7 @@ func TestARemedyLastsAsLongAsItsMessage(t *testing.T) {
 	require.Equal(t, []string{"Stalled TimedOut: " + roll}, advised(n))
 	network.ExpectRetry(n)
 	require.Equal(t, []string{"Reconciling Retrying: " + roll}, advised(n))
-	require.True(t, network.GiveUpRetry(n, time.Now().Add(time.Hour)))
+	require.True(t, network.FinalizeFailureIfRetryOverdue(n, time.Now().Add(time.Hour)))
 	require.Equal(t, []string{"Stalled Transient: " + roll}, advised(n))
 
 	for ordinal := range 2 {

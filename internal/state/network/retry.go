@@ -66,9 +66,9 @@ func IsRetryPending(n *v1alpha1.ValidatorNetwork) bool {
 	return reconciling != nil && reconciling.Status == metav1.ConditionTrue && reconciling.Reason == ReasonRetrying
 }
 
-// GiveUpRetry makes a failure final if its retry has not begun in time, for example because the run
+// FinalizeFailureIfRetryOverdue makes a failure final if its retry has not begun in time, for example because the run
 // was deleted. It reports whether it has changed the status.
-func GiveUpRetry(n *v1alpha1.ValidatorNetwork, now time.Time) bool {
+func FinalizeFailureIfRetryOverdue(n *v1alpha1.ValidatorNetwork, now time.Time) bool {
 	op := n.Status.LastOperation
 	if !IsRetryPending(n) || op.FinishedAt != nil && now.Sub(op.FinishedAt.Time) < retryTimeout {
 		return false

@@ -36,8 +36,8 @@ func TestARetryThatDoesNotComeIsGivenUp(t *testing.T) {
 	t.Parallel()
 	n, now := &v1alpha1.ValidatorNetwork{}, time.Now()
 	require.False(t, failTransiently(n, "Job", now))
-	require.False(t, GiveUpRetry(n, now.Add(retryTimeout/2)))
-	require.True(t, GiveUpRetry(n, now.Add(2*retryTimeout)))
+	require.False(t, FinalizeFailureIfRetryOverdue(n, now.Add(retryTimeout/2)))
+	require.True(t, FinalizeFailureIfRetryOverdue(n, now.Add(2*retryTimeout)))
 	require.True(t, meta.IsStatusConditionTrue(n.Status.Conditions, v1alpha1.ConditionStalled))
 	require.False(t, meta.IsStatusConditionTrue(n.Status.Conditions, v1alpha1.ConditionReconciling))
 }

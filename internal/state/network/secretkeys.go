@@ -25,10 +25,10 @@ func RecordKeyMismatches(n *v1alpha1.ValidatorNetwork, observed map[int]string) 
 	return changed
 }
 
-// SetKeyMismatch sets the Stalled condition for the given key mismatches, or clears it if there are none. It returns
+// SetStalledForKeyMismatches sets the Stalled condition for the given key mismatches, or clears it if there are none. It returns
 // whether the condition has changed. Only a user can fix a Secret, and until then no rollback, upgrade or repair can
 // replace the pod.
-func SetKeyMismatch(n *v1alpha1.ValidatorNetwork, findings []census.Finding) (changed bool) {
+func SetStalledForKeyMismatches(n *v1alpha1.ValidatorNetwork, findings []census.Finding) (changed bool) {
 	var lines []remedy.Advice
 	for _, finding := range findings {
 		lines = append(lines, remedy.New("%s: %s; %s", finding.Node, finding.Message, finding.FullAdvice()))
@@ -36,7 +36,7 @@ func SetKeyMismatch(n *v1alpha1.ValidatorNetwork, findings []census.Finding) (ch
 	return setConditionForReason(n, v1alpha1.ConditionStalled, len(findings) > 0, v1alpha1.ReasonKeyMismatch, remedy.Join("; ", lines...))
 }
 
-// ClearStallForKeyMismatch clears a Stalled condition that a failed run has set, so that SetKeyMismatch can replace it.
+// ClearStallForKeyMismatch clears a Stalled condition that a failed run has set, so that SetStalledForKeyMismatches can replace it.
 // Call it if key mismatches are the only remaining difference from the desired state. The message of the failed run is
 // then outdated. It does not mention the Secret, so it would distract the user from the real problem.
 func ClearStallForKeyMismatch(n *v1alpha1.ValidatorNetwork) {

@@ -68,7 +68,7 @@ func (w *workflow) knownParameters() (names []string) {
 func (w *workflow) unknownParameters(dryRun bool) (names []string) {
 	known, isUserWorkflow := w.knownParameters(), w.templateName() == ""
 	for _, p := range w.Spec.Arguments.Parameters {
-		if slices.Contains(known, p.Name) || slices.Contains(w.referencedParameters, p.Name) || w.isFlagOfCommand(p.Name) {
+		if slices.Contains(known, p.Name) || slices.Contains(w.referencedParameters, p.Name) || w.isFlagOfPluginCommand(p.Name) {
 			continue
 		}
 		ignoredDryRun := !dryRun && p.isMisspelledDryRun()
@@ -79,9 +79,9 @@ func (w *workflow) unknownParameters(dryRun bool) (names []string) {
 	return names
 }
 
-// isFlagOfCommand reports whether a parameter is a flag of the kubectl plugin's command for this template. One command
+// isFlagOfPluginCommand reports whether a parameter is a flag of the kubectl plugin's command for this template. One command
 // can serve several operations: for example, "scale" submits the flags of a scale-down also for a scale-up.
-func (w *workflow) isFlagOfCommand(name string) bool {
+func (w *workflow) isFlagOfPluginCommand(name string) bool {
 	op, found := operation.Find(w.templateName())
 	return found && slices.ContainsFunc(operation.All, func(other operation.Operation) bool {
 		return other.Command.Name == op.Command.Name && other.HasParameter(name)

@@ -50,15 +50,15 @@ func CheckNoSecondSigner(ctx context.Context, s *step.Session, ordinal int) erro
 				remedy.Handover(s.Layout.Name(ordinal)).WithParameter(operation.ParamSide, "in").WithParameter(operation.ParamMinSigningHeight,
 					"HEIGHT"), remedy.UseTemporaryKey.WithText("restore the temporary key in the Secret"), remedy.RunAgain)
 	case !isMovingIn && isRecordedKey:
-		return returnedKeyError(displayName)
+		return remoteSignerKeyInSecretError(displayName)
 	}
 	return nil
 }
 
-// ErrReturnedKey is wrapped in the refusal for a Secret that holds the private key of a remote signer.
-var ErrReturnedKey = errors.New("holds the private key of another signer")
+// ErrRemoteSignerKeyInSecret is wrapped in the refusal for a Secret that holds the private key of a remote signer.
+var ErrRemoteSignerKeyInSecret = errors.New("holds the private key of another signer")
 
-func returnedKeyError(displayName string) error {
-	return fault.New(fault.Refused, "the Secret of %s %w, so its next pod could double-sign", displayName, ErrReturnedKey).
+func remoteSignerKeyInSecretError(displayName string) error {
+	return fault.New(fault.Refused, "the Secret of %s %w, so its next pod could double-sign", displayName, ErrRemoteSignerKeyInSecret).
 		WithAdvice("%s, then %s", remedy.RemovePrivateKey.WithText("replace the private key in the Secret with its public key"), remedy.RunCommandAgain)
 }

@@ -47,7 +47,7 @@ func CheckStakedKeyForUpgrade(ctx context.Context, s *step.Session, ordinal int)
 		return err
 	}
 	if identity.Address == entry.Address && entry.RemoteSigner {
-		return returnedKeyError(s.Layout.DisplayName(ordinal))
+		return remoteSignerKeyInSecretError(s.Layout.DisplayName(ordinal))
 	}
 	return fault.New(fault.Refused, "the Secret of %s differs from the key that it signs with, so it would not sign after the upgrade's restart",
 		s.Layout.DisplayName(ordinal)).

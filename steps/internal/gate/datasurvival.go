@@ -112,7 +112,7 @@ func (b *Baselines) checkNodeData(ctx context.Context, nodeStates *workload.Node
 		logHead, _ = workload.LogHead(ctx, session.Clients, node.Pod) // without the log, the node's height is the evidence
 	}
 	result, startHeight := classifyData(restart.Before.DataHeight, logHead, status, session.Now().Sub(node.Pod.CreationTimestamp.Time))
-	if result == dataLost && b.replacesOutdatedData(ctx, node.Pod, restart.Before.DataHeight) {
+	if result == dataLost && b.hasSetAsideOutdatedData(ctx, node.Pod, restart.Before.DataHeight) {
 		result = dataKept
 	}
 	switch {
@@ -133,10 +133,10 @@ func (b *Baselines) checkNodeData(ctx context.Context, nodeStates *workload.Node
 	return nil
 }
 
-// replacesOutdatedData reports whether the node has started without its data on purpose. If the data is far behind the
+// hasSetAsideOutdatedData reports whether the node has started without its data on purpose. If the data is far behind the
 // chain, rollcall-node sets it aside, because a state sync is faster than replaying the missing blocks. The data has
 // then survived the restart, and is not lost.
-func (b *Baselines) replacesOutdatedData(ctx context.Context, pod *corev1.Pod, heightBefore int64) bool {
+func (b *Baselines) hasSetAsideOutdatedData(ctx context.Context, pod *corev1.Pod, heightBefore int64) bool {
 	if !nodepod.UsesWrapper(workload.NodeContainer(pod)) {
 		return false
 	}

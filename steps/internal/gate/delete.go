@@ -80,7 +80,7 @@ func (d deleter) pendingDeletions(nodes roster.Ordinals) (deletions []PodDeletio
 func (d deleter) replacement(target PodDeletion) workload.Replacement {
 	result := workload.Replacement{
 		Pod: target.Pod, Revision: target.Revision,
-		Deadline: d.deadline, Recheck: d.recheck, IsSurplus: d.purpose == precondition.SurplusPodRemoval,
+		Deadline: d.deadline, Recheck: d.recheck, ScaleDownFollows: d.purpose == precondition.SurplusPodRemoval,
 	}
 	if restart := d.gate.PendingTransition(target.Ordinal); restart != nil &&
 		restart.Pod == string(target.Pod.UID) && d.purpose != precondition.Upgrade {
@@ -164,7 +164,7 @@ func (d deleter) scaleToZero(ctx context.Context, nodes roster.Ordinals, refused
 		if err := d.replacePods(ctx, shortGrace, refused); err != nil {
 			return err
 		}
-		refused.Add(roster.Ordinals{ordinal}, checkAdmission(ctx, session, d.purpose, precondition.Stop, ordinal))
+		refused.Add(roster.Ordinals{ordinal}, checkNodePreconditions(ctx, session, d.purpose, precondition.Stop, ordinal))
 		if refused[ordinal] != nil {
 			continue
 		}

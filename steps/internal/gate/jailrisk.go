@@ -35,7 +35,7 @@ func (g *Gate) CheckJailRisk(ctx context.Context, observed *census.Census, valid
 	if validator.IsFollower() { // a non-validator node, such as a sentry
 		return g.checkFollowerJailRisk(ctx, observed, validator, restart)
 	}
-	if refusal := g.standingJailRefusal(observed, validator); refusal != nil {
+	if refusal := g.earlierJailRefusal(observed, validator); refusal != nil {
 		return refusal
 	}
 	err := g.checkValidatorJailRisk(ctx, observed, validator, restart)
@@ -43,13 +43,13 @@ func (g *Gate) CheckJailRisk(ctx context.Context, observed *census.Census, valid
 	return err
 }
 
-// standingJailRefusal returns this run's earlier refusal to restart a validator, if that refusal still applies.
+// earlierJailRefusal returns this run's earlier refusal to restart a validator, if that refusal still applies.
 //
 // Suppose that the run refused to restart validator-2 because its jail budget was too small, and that validator-2 then
 // stops signing. A new check would pass, because a validator that is down may always restart. But the outage might be
 // brief, and it has made the budget even smaller. So the earlier refusal stays in force, unless the pod shows a startup
 // problem. For a validator that signs, the result is nil, and the caller checks again.
-func (g *Gate) standingJailRefusal(observed *census.Census, validator census.Validator) error {
+func (g *Gate) earlierJailRefusal(observed *census.Census, validator census.Validator) error {
 	if validator.Pod == nil || validator.SetEntry == nil {
 		return nil
 	}
@@ -59,7 +59,7 @@ func (g *Gate) standingJailRefusal(observed *census.Census, validator census.Val
 	return g.jailRefusals[validator.Pod.UID]
 }
 
-// rememberJailRefusal stores the result of a signing validator's jail check for standingJailRefusal.
+// rememberJailRefusal stores the result of a signing validator's jail check for earlierJailRefusal.
 func (g *Gate) rememberJailRefusal(observed *census.Census, validator census.Validator, result error) {
 	isConclusive := result == nil || fault.HasCode(result, fault.Refused)
 	if !isConclusive || validator.Pod == nil || !observed.SignedRecently(validator.Identity.Address) {

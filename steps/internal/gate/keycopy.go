@@ -29,7 +29,7 @@ func CheckNoKeyCopies(ctx context.Context, session *step.Session, addresses map[
 			}
 		}
 	}
-	found := keycopy.Search{Clients: session.Clients, Order: session.Layout}.FindCopies(ctx, locations)
+	found := keycopy.Search{Clients: session.Clients, Layout: session.Layout}.FindCopies(ctx, locations)
 	if errs := slices.Concat(found.ReadErrors, found.PermissionErrors); len(errs) > 0 {
 		session.Log.Warn("the search for copies of consensus keys is incomplete", "error", errs[0])
 	}

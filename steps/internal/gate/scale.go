@@ -20,7 +20,7 @@ import (
 // This file stops and starts chain nodes by changing the replicas of their workloads. Package precondition has the
 // safety checks for each stop and start. A node is identified by its ordinal, its number in the network.
 
-func checkAdmission(ctx context.Context, session *step.Session, purpose precondition.Purpose, action precondition.Action, ordinal int) error {
+func checkNodePreconditions(ctx context.Context, session *step.Session, purpose precondition.Purpose, action precondition.Action, ordinal int) error {
 	return precondition.CheckAll(ctx, precondition.Subject{Session: session, Ordinal: ordinal, Purpose: purpose, Action: action})
 }
 
@@ -29,7 +29,7 @@ func checkAdmission(ctx context.Context, session *step.Session, purpose precondi
 // StatefulSet, however, the pods with higher ordinals than the refused pod cannot start either.
 func Scale(ctx context.Context, session *step.Session, nodeStates *workload.NodeStates, pods roster.Ordinals) (changed bool, err error) {
 	for _, ordinal := range nodeStates.ExpectedValidators().Without(pods) {
-		if err := checkAdmission(ctx, session, precondition.Scaling, precondition.Stop, ordinal); err != nil {
+		if err := checkNodePreconditions(ctx, session, precondition.Scaling, precondition.Stop, ordinal); err != nil {
 			return false, err
 		}
 	}
@@ -52,7 +52,7 @@ func Scale(ctx context.Context, session *step.Session, nodeStates *workload.Node
 
 // StartNode starts a node whose own workload is scaled to zero.
 func StartNode(ctx context.Context, session *step.Session, purpose precondition.Purpose, ordinal int) error {
-	if refusal := checkAdmission(ctx, session, purpose, precondition.Start, ordinal); refusal != nil {
+	if refusal := checkNodePreconditions(ctx, session, purpose, precondition.Start, ordinal); refusal != nil {
 		if nodeStates, err := session.Workload.List(ctx); err != nil || !nodeStates.ByOrdinal[ordinal].ExpectsPod {
 			return refusal
 		}
@@ -64,7 +64,7 @@ func StartNode(ctx context.Context, session *step.Session, purpose precondition.
 // FenceOldNode stops a node in the cluster that its key was moved out of. It also keeps the node's StatefulSet from
 // starting another pod, which could double-sign.
 func FenceOldNode(ctx context.Context, session *step.Session, ordinal int, cluster string) error {
-	if err := checkAdmission(ctx, session, precondition.Move, precondition.Stop, ordinal); err != nil {
+	if err := checkNodePreconditions(ctx, session, precondition.Move, precondition.Stop, ordinal); err != nil {
 		return err
 	}
 	return workload.Fence(ctx, session.Clients.ForCluster(cluster), session.Layout.StatefulSetName(ordinal), session.WorkloadWriteAuth())

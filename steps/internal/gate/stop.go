@@ -58,7 +58,7 @@ func (r StopRequest) nodes() roster.Ordinals {
 func (g *Gate) Stop(ctx context.Context, request StopRequest) error {
 	refused, remaining := Refusals{}, request.nodes()
 	if !precondition.QuorumWaivers.IsRequiredFor(request.Purpose) {
-		return cmp.Or(g.stopAdmitted(ctx, request, remaining, refused), refused.Err())
+		return cmp.Or(g.checkAndStop(ctx, request, remaining, refused), refused.Err())
 	}
 	for len(remaining) > 0 {
 		decision, err := quorumDecision{checkedAt: request.QuorumCheckedAt}, error(nil)
@@ -71,7 +71,7 @@ func (g *Gate) Stop(ctx context.Context, request StopRequest) error {
 			break
 		}
 		request.QuorumCheckedAt = decision.checkedAt
-		err = g.stopAdmitted(ctx, request, remaining.Without(decision.refused.Nodes()), refused)
+		err = g.checkAndStop(ctx, request, remaining.Without(decision.refused.Nodes()), refused)
 		request.QuorumCheckedAt = time.Time{}
 		if errors.Is(err, workload.ErrChecksExpired) {
 			g.session.Log.Info("checking again before the restart of " + g.JoinNames(remaining) + ", which was delayed")
@@ -88,8 +88,8 @@ func (g *Gate) Stop(ctx context.Context, request StopRequest) error {
 	return refused.Err()
 }
 
-// stopAdmitted stops those of the nodes that pass the checks, and adds the others to refused.
-func (g *Gate) stopAdmitted(ctx context.Context, request StopRequest, nodes roster.Ordinals, refused Refusals) error {
+// checkAndStop stops those of the nodes that pass the checks, and adds the others to refused.
+func (g *Gate) checkAndStop(ctx context.Context, request StopRequest, nodes roster.Ordinals, refused Refusals) error {
 	nodeStates, err := g.nodeStatesFor(ctx, request)
 	if err != nil {
 		return err

@@ -40,7 +40,7 @@ func PollImageTest(ctx context.Context, session *step.Session, nodeStates *workl
 	case apierrors.IsNotFound(err): // there is no helper pod, so start the test below
 	case err != nil:
 		return ImageTest{}, err
-	case pod.Annotations[testedImageAnnotation] == "" && session.Now().Sub(pod.CreationTimestamp.Time) < otherHelperPodGracePeriod:
+	case pod.Annotations[testedImageAnnotation] == "" && session.Now().Sub(pod.CreationTimestamp.Time) < pullPodProtectionTime:
 		// The pod has the same name, but pulls images for a restart.
 		return ImageTest{}, nil
 	case pod.Annotations[testedImageAnnotation] == image:
@@ -57,11 +57,11 @@ func PollImageTest(ctx context.Context, session *step.Session, nodeStates *workl
 	return ImageTest{Running: err == nil}, err
 }
 
-// otherHelperPodGracePeriod is how long an image test leaves alone a helper pod that Pull has created. The two kinds of
+// pullPodProtectionTime is how long an image test leaves alone a helper pod that Pull has created. The two kinds of
 // helper pods have the same name, so the test would have to delete that pod first. But the pod might still be in use. A
 // run that waits for an upgrade pulls images without holding the network's lock, so it can be active at the same time
 // as the reconciliation.
-const otherHelperPodGracePeriod = 10 * time.Minute
+const pullPodProtectionTime = 10 * time.Minute
 
 // EndImageTest deletes the helper pod of an image test.
 func EndImageTest(ctx context.Context, session *step.Session, nodeStates *workload.NodeStates) {

@@ -60,7 +60,7 @@ func situationOf(session *step.Session, snapshot *census.Census, ordinal int) si
 // awaitsPod reports whether a transition is stalled, and it is safe to give its node a new pod. That is not safe for
 // every kind: a move of the validator's key or a resync may have stopped the pod on purpose.
 func awaitsPod(current *v1alpha1.Transition) bool {
-	return current.Stalled != "" && transition.TraitsOf(current).OnlyNeedsPod && !transition.TraitsOf(current).RestartsAtHalt
+	return current.Stalled != "" && transition.TraitsOf(current).CompletesWhenPodWorks && !transition.TraitsOf(current).RestartsAtHalt
 }
 
 func producesBlocks(snapshot *census.Census) bool { return snapshot != nil && !snapshot.IsHalted() }
@@ -88,8 +88,8 @@ type rule struct {
 
 // rules states which pending transition blocks which operation.
 var rules = map[operation.Name]rule{
-	operation.ScaleUp: {takesOver: matchNone, blockedBy: blocksNewPods},
-	operation.Replace: {takesOver: matchNone, blockedBy: blocksNewPods},
+	operation.ScaleUp: {takesOver: matchNone, blockedBy: blocksScaleUp},
+	operation.Replace: {takesOver: matchNone, blockedBy: blocksScaleUp},
 	// A validator that is down does not keep another validator from leaving.
 	operation.ScaleDown: {takesOver: matchNone, blockedBy: matchNone},
 	operation.Remove:    {takesOver: matchNone, blockedBy: matchNone},
@@ -181,8 +181,8 @@ func matchRepeatedCommand(kind v1alpha1.TransitionKind) func(situation) bool {
 	return func(s situation) bool { return s.Kind == kind && s.isNamed && !s.runIsResumed }
 }
 
-// blocksNewPods reports whether a transition blocks a scale-up. It never does on a halted chain, where the scale-up
+// blocksScaleUp reports whether a transition blocks a scale-up. It never does on a halted chain, where the scale-up
 // restores missing pods.
-func blocksNewPods(s situation) bool {
+func blocksScaleUp(s situation) bool {
 	return s.chainRunning && !s.needsScaleUp && (s.isStalled() || !transition.TraitsOf(s.Transition).IsRollingRestart)
 }

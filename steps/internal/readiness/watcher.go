@@ -87,7 +87,7 @@ type startError struct {
 	eventsReadAt   time.Time // when the pod's events were last read
 }
 
-func newStartErrors(
+func newStartErrorTracker(
 	tolerance time.Duration, layout roster.Layout, diagnoseCreation func(context.Context, *corev1.Pod) workload.Diagnosis,
 ) *startErrorTracker {
 	return &startErrorTracker{tolerance: tolerance, layout: layout, diagnoseCreation: diagnoseCreation, pods: map[int]*startError{},
@@ -143,7 +143,7 @@ func NewWatcher(session *step.Session, timeouts Timeouts) *Watcher {
 		return workload.DiagnoseFromEvents(ctx, session.Clients, pod)
 	}
 	return &Watcher{
-		startErrors: newStartErrors(timeouts.TroubleAfter, session.Layout, diagnoseCreation),
+		startErrors: newStartErrorTracker(timeouts.TroubleAfter, session.Layout, diagnoseCreation),
 		explainer:   &workload.Explainer{Clients: session.Clients, FirstReadDelay: normalStartTime},
 		missingPods: missingPodTracker{clients: session.Clients, layout: session.Layout},
 		slowStarts: slowStartTracker{session: session, normalStartTime: min(normalStartTime, timeouts.ReadyTimeout/4),

@@ -64,7 +64,7 @@ func TestOnlyWhatWaitingCantEndIsTakenBackSoon(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			k := newStartErrors(after, roster.Layout{}, func(context.Context, *corev1.Pod) workload.Diagnosis { return c.event })
+			k := newStartErrorTracker(after, roster.Layout{}, func(context.Context, *corev1.Pod) workload.Diagnosis { return c.event })
 			now := time.Unix(0, 0)
 			for _, look := range c.looks {
 				now = now.Add(30 * time.Second)
@@ -91,7 +91,7 @@ func TestTheHintIsTheCommandThatShowsTheCause(t *testing.T) {
 		"kubectl -n net describe pod validator-4":            unscheduled(),
 		"kubectl -n net logs validator-4 -c node --previous": waits("CrashLoopBackOff", "back-off 10s", 1),
 	} {
-		k := newStartErrors(time.Minute, roster.Layout{}, nil)
+		k := newStartErrorTracker(time.Minute, roster.Layout{}, nil)
 		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "net", Name: "validator-4"}, Status: status}
 		k.observe(t.Context(), map[int]*corev1.Pod{4: pod}, roster.Ordinals{4}, time.Unix(0, 0))
 		require.ErrorContains(t, k.failureAfterTimeout(time.Minute), command)
@@ -100,7 +100,7 @@ func TestTheHintIsTheCommandThatShowsTheCause(t *testing.T) {
 
 func TestAPodThatWasReplacedBeginsAnew(t *testing.T) {
 	t.Parallel()
-	k := newStartErrors(45*time.Second, roster.Layout{}, nil)
+	k := newStartErrorTracker(45*time.Second, roster.Layout{}, nil)
 	now := time.Unix(0, 0)
 	for _, uid := range []types.UID{"a", "b"} {
 		k.observe(t.Context(), map[int]*corev1.Pod{4: {ObjectMeta: metav1.ObjectMeta{UID: uid}, Status: waits("InvalidImageName", "bad", 0)}}, roster.Ordinals{4}, now)
@@ -112,7 +112,7 @@ func TestAPodThatWasReplacedBeginsAnew(t *testing.T) {
 
 func TestANewPodIsNotReportedWhileItsClaimBinds(t *testing.T) {
 	t.Parallel()
-	k, created := newStartErrors(time.Minute, roster.Layout{}, nil), time.Unix(100, 0)
+	k, created := newStartErrorTracker(time.Minute, roster.Layout{}, nil), time.Unix(100, 0)
 	pods := map[int]*corev1.Pod{4: {ObjectMeta: metav1.ObjectMeta{Name: "validator-4", CreationTimestamp: metav1.NewTime(created)}, Status: unscheduled()}}
 	k.observe(t.Context(), pods, roster.Ordinals{4}, created.Add(time.Second))
 	require.Empty(t, k.errorText(4))
@@ -124,7 +124,7 @@ func TestAFirstCrashIsReportedButIsNoTrouble(t *testing.T) {
 	t.Parallel()
 	const want = "pod validator-4, container node exited 1: fake logs"
 	api, exit := fake.NewClientset(), &corev1.ContainerStateTerminated{ExitCode: 1, FinishedAt: metav1.Now()}
-	w := &Watcher{startErrors: newStartErrors(time.Minute, roster.Layout{}, nil), explainer: &workload.Explainer{Clients: &kube.Clients{Kube: api}}}
+	w := &Watcher{startErrors: newStartErrorTracker(time.Minute, roster.Layout{}, nil), explainer: &workload.Explainer{Clients: &kube.Clients{Kube: api}}}
 	w.slowStarts = slowStartTracker{normalStartTime: time.Hour, pods: map[int]*slowStart{}}
 	observe := func(s corev1.PodStatus) {
 		s.ContainerStatuses[0].LastTerminationState.Terminated = exit

@@ -34,7 +34,7 @@ func annotateStatefulSets(ctx context.Context, s *step.Session, workloads *workl
 			annotations.Hold = nodeState.GitOps.Hold
 		}
 		annotations.ReportedRevision = ""
-		if report.Rollout.IsOnlyReported() {
+		if report.Rollout.IsNotDeployedAutomatically() {
 			annotations.ReportedRevision = nodeState.TemplateRevision
 		}
 		if nodeState.HasUnobservedChange || nodeState.GitOps.HasAnnotations(annotations) {

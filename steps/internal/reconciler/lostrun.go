@@ -77,7 +77,7 @@ func followRepair(
 	ttl := time.Duration(s.Network.Spec.Lock.TTLSeconds) * time.Second
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	go func() { stop(awaitStall(ctx, networkLock.InspectHolder, plannedToken, ttl)) }()
+	go func() { stop(awaitLostRepair(ctx, networkLock.InspectHolder, plannedToken, ttl)) }()
 	outcome, err := runner.Follow(ctx, run, callbacks)
 	if cause := context.Cause(ctx); err != nil && (errors.Is(cause, errNotStarted) || errors.Is(cause, errNoProgress)) {
 		return outcome, fmt.Errorf("%s %w", run, cause)
@@ -85,8 +85,8 @@ func followRepair(
 	return outcome, err
 }
 
-// awaitStall returns why a repair seems lost, or nil when ctx ends.
-func awaitStall(ctx context.Context, readState func(context.Context) (lock.HolderState, error), plannedToken int64, ttl time.Duration) error {
+// awaitLostRepair returns why a repair seems lost, or nil when ctx ends.
+func awaitLostRepair(ctx context.Context, readState func(context.Context) (lock.HolderState, error), plannedToken int64, ttl time.Duration) error {
 	for lastActiveAt := time.Now(); ; {
 		select {
 		case <-ctx.Done():

@@ -34,7 +34,7 @@ func TestARepairIsFollowedOnlyWhileItUsesTheLock(t *testing.T) {
 				fakeLook := func(context.Context) (lock.HolderState, error) {
 					return lock.HolderState{IsRunAlive: true, Info: lock.Info{Token: c.token, IsHeld: c.held, TTL: ttl, RenewedAt: new(metav1.NewMicroTime(time.Now().Add(-c.age)))}}, nil
 				}
-				require.Equal(t, c.want, awaitStall(ctx, fakeLook, planned, ttl))
+				require.Equal(t, c.want, awaitLostRepair(ctx, fakeLook, planned, ttl))
 			})
 		})
 	}

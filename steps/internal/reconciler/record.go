@@ -71,7 +71,7 @@ func recordDrift(ctx context.Context, s *step.Session, observed *census.Census, 
 // reviewProgress updates status.attempts, which counts repeated repairs, and the conditions Reconciling and Stalled. It
 // reports whether they have changed.
 func reviewProgress(n *v1alpha1.ValidatorNetwork, observed *census.Census, report drift.Report, now time.Time) bool {
-	retryExpired := network.GiveUpRetry(n, now)
+	retryExpired := network.FinalizeFailureIfRetryOverdue(n, now)
 	upgradeWithdrawn := upgrade.ClearStalledIfWithdrawn(n, observed)
 	attemptsChanged := network.PruneAttempts(n, report.NeededOperations, report.StallAdvice)
 	// If a repair is about to start, record its attempt in this write, so that recordAttempt need not write again.
@@ -81,11 +81,11 @@ func reviewProgress(n *v1alpha1.ValidatorNetwork, observed *census.Census, repor
 	findings := observed.KeyFindings(n)
 	// A finding is a Secret whose consensus key is not the validator's key. The condition Stalled may still show the
 	// failure of an earlier run, whose message does not mention the Secret. If the findings are the only drift, clear
-	// that failure, so that SetKeyMismatch can report the findings in its place.
+	// that failure, so that SetStalledForKeyMismatches can report the findings in its place.
 	if len(findings) > 0 && len(findings) == len(report.Differences) {
 		network.ClearStallForKeyMismatch(n)
 	}
-	keysChanged := network.SetKeyMismatch(n, findings)
+	keysChanged := network.SetStalledForKeyMismatches(n, findings)
 	rolloutChanged := network.SetRolloutConditions(n, report.Rollout)
 	return retryExpired || upgradeWithdrawn || attemptsChanged || keysChanged || rolloutChanged
 }
@@ -113,9 +113,9 @@ func recordUnreachable(ctx context.Context, s *step.Session, cause error, secret
 	const chainHalted = true // treat an unreachable chain as halted: no transaction can be sent to it
 	message, changed := step.ErrorLine(cause), false
 	n, err := s.Store.UpdateStatus(ctx, max(s.Network.Status.Token, s.Network.Spec.Token), func(n *v1alpha1.ValidatorNetwork) bool {
-		retryExpired := network.GiveUpRetry(n, s.Now())
+		retryExpired := network.FinalizeFailureIfRetryOverdue(n, s.Now())
 		keysChanged := network.RecordKeyMismatches(n, secretKeys)
-		stalledChanged := network.SetKeyMismatch(n, census.RecordedKeyFindings(n, chainHalted))
+		stalledChanged := network.SetStalledForKeyMismatches(n, census.RecordedKeyFindings(n, chainHalted))
 		changed = network.RecordUnreachable(n, message)
 		return changed || retryExpired || keysChanged || stalledChanged
 	})

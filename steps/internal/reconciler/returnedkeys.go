@@ -32,7 +32,7 @@ import (
 // fewer places.
 func checkReturnedKeys(ctx context.Context, s *step.Session, duringRun bool) error {
 	n := s.Network
-	found := keycopy.Search{Clients: s.Clients, Order: roster.LayoutOf(n), SkipWithoutStatefulSet: duringRun}.FindCopies(ctx, keycopy.ForbiddenLocations(n))
+	found := keycopy.Search{Clients: s.Clients, Layout: roster.LayoutOf(n), SkipWithoutStatefulSet: duringRun}.FindCopies(ctx, keycopy.ForbiddenLocations(n))
 	if len(found.ReadErrors) > 0 && !duringRun {
 		s.Log.Warn("the search for copies of consensus keys is incomplete", "error", found.ReadErrors[0])
 	}

@@ -28,7 +28,7 @@ import (
 // RecordBystanders writes a transition for each bystander in the consensus set that has not signed from its new pod, so
 // that the bystander is verified or rolled back before it is jailed. It returns those bystanders.
 func (r *Runner) RecordBystanders(ctx context.Context, snapshot *census.Census, batch roster.Ordinals) (roster.Ordinals, error) {
-	trial := r.findTrialTransition(batch)
+	trial := r.findTemplateTestTransition(batch)
 	if trial == nil || guardswitch.DisabledByTest("extend-trial") {
 		return nil, nil
 	}
@@ -59,8 +59,8 @@ func (r *Runner) RecordBystanders(ctx context.Context, snapshot *census.Census, 
 	return slices.Sorted(maps.Keys(found)), r.BeginTransitions(ctx, found)
 }
 
-// findTrialTransition returns the transition of a batch that tries a new revision, or nil.
-func (r *Runner) findTrialTransition(batch roster.Ordinals) *v1alpha1.Transition {
+// findTemplateTestTransition returns the transition of a batch that tries a new revision, or nil.
+func (r *Runner) findTemplateTestTransition(batch roster.Ordinals) *v1alpha1.Transition {
 	for _, o := range batch {
 		if record := r.PendingTransition(o); transition.IsRestartWithRollback(record) {
 			return record
@@ -77,7 +77,7 @@ func (r *Runner) findTrialTransition(batch roster.Ordinals) *v1alpha1.Transition
 //   - if the batch has only one node: that node has not signed from its new pod, and the diagnosis of the halt finds no
 //     other cause.
 func (r *Runner) isTemplateSuspectedOfHalt(ctx context.Context, batch roster.Ordinals) (bool, error) {
-	if r.findTrialTransition(batch) == nil {
+	if r.findTemplateTestTransition(batch) == nil {
 		return false, nil
 	}
 	bystanders, err := r.findFailedBystanders(ctx, batch)
@@ -121,7 +121,7 @@ func bystanderTransition(trial *v1alpha1.Transition) *v1alpha1.Transition {
 // findFailedBystanders returns the nodes that got the revision of a failed trial, have no transition yet, and are not
 // known to work with that revision.
 func (r *Runner) findFailedBystanders(ctx context.Context, failed roster.Ordinals) (found roster.Ordinals, err error) {
-	trial := r.findTrialTransition(failed)
+	trial := r.findTemplateTestTransition(failed)
 	if trial == nil {
 		return nil, nil
 	}
@@ -161,7 +161,7 @@ func (r *Runner) recordFailedBystanders(ctx context.Context, failed roster.Ordin
 	}
 	transitions := map[int]*v1alpha1.Transition{}
 	for _, o := range found {
-		transitions[o] = bystanderTransition(r.findTrialTransition(failed))
+		transitions[o] = bystanderTransition(r.findTemplateTestTransition(failed))
 	}
 	return found, r.BeginTransitions(ctx, transitions)
 }

@@ -234,7 +234,7 @@ func (p *prover) checkSignatures(ctx context.Context, snapshot *census.Census) (
 // still has to do, and is empty once the node signs.
 func (p *prover) evaluateNode(ctx context.Context, snapshot *census.Census, ordinal int, remainingStep string) (_ step.PollResult, err error) {
 	record := p.PendingTransition(ordinal)
-	if failure := cmp.Or(p.checkWaitingCanHelp(snapshot, snapshot.Get(ordinal), record, remainingStep),
+	if failure := cmp.Or(p.checkMayKeepWaiting(snapshot, snapshot.Get(ordinal), record, remainingStep),
 		p.checkNoExitSinceSync(ctx, snapshot, ordinal, record), p.CheckSigningShare(snapshot, ordinal)); failure != nil {
 		return step.Failed(failure), nil
 	}
@@ -267,11 +267,11 @@ func (p *prover) extendBatch(ctx context.Context, podActions *gate.PodActions) e
 	return err
 }
 
-// checkWaitingCanHelp returns an error if the wait for a restarted validator must end, for one of these reasons:
+// checkMayKeepWaiting returns an error if the wait for a restarted validator must end, for one of these reasons:
 //   - the new pod runs with the wrong consensus key;
 //   - the chain has jailed the validator during the test of a new revision;
 //   - the node still does not work, and a validator is about to be jailed as a result.
-func (r *Runner) checkWaitingCanHelp(snapshot *census.Census, validator *census.Validator, record *v1alpha1.Transition, remainingStep string) error {
+func (r *Runner) checkMayKeepWaiting(snapshot *census.Census, validator *census.Validator, record *v1alpha1.Transition, remainingStep string) error {
 	if validator == nil {
 		return nil
 	}
@@ -389,7 +389,7 @@ func (p *prover) checkWaitOnHaltedChain(ctx context.Context, blockMonitor *step.
 		if podErrors != "" || p.batchHaltsChain {
 			return nil
 		}
-		resumesDuringHalt := p.ResumesEarlierRun && blockMonitor.IsHaltSuspected() && !p.mayEndHalt()
+		resumesDuringHalt := p.ResumesEarlierRun && blockMonitor.IsHaltSuspected() && !p.hasWorkThatMayEndHalt()
 		if resumesDuringHalt || p.IsUpgradeWaiting(ctx, blockMonitor) {
 			return fault.New(fault.TimedOut, "%w: the chain is halted", ErrInconclusive).WithAdvice("find the cause with: %s", remedy.Doctor())
 		}
@@ -416,8 +416,8 @@ func (p *prover) hasChangedRevision() bool {
 	return slices.ContainsFunc(p.unprovenNodes, func(o int) bool { return p.PendingTransition(o).FromRevision != p.PendingTransition(o).ToRevision })
 }
 
-// mayEndHalt reports whether the run is reconnecting a node, may restart a stuck one, or waits for a rollback to start.
-func (p *prover) mayEndHalt() bool {
+// hasWorkThatMayEndHalt reports whether the run is reconnecting a node, may restart a stuck one, or waits for a rollback to start.
+func (p *prover) hasWorkThatMayEndHalt() bool {
 	rollsBack := slices.ContainsFunc(p.unprovenNodes, func(o int) bool { return transition.TraitsOf(p.PendingTransition(o)).IsRollback })
 	return p.redials.inProgress || len(p.haltMonitor.suspectedStuckPods()) > 0 || rollsBack && p.makesProgress
 }

@@ -96,7 +96,7 @@ func (r *Runner) Reconnect(
 	groups := slices.DeleteFunc(r.findCutOffGroups(peers, halted), func(group roster.Ordinals) bool {
 		return !halted && slices.ContainsFunc(group, r.isSigning)
 	})
-	if r.awaitsOnlySentry(peers, restarted) {
+	if r.isSoleSentryRestarting(peers, restarted) {
 		groups = nil
 	}
 	redials.recordCutOff(nodeStates, peers, slices.Concat(groups...))
@@ -144,9 +144,9 @@ func hasFailingNode(pods map[int]*corev1.Pod, peers mesh.Mesh) bool {
 	return false
 }
 
-// awaitsOnlySentry reports whether a restarted sentry does not respond yet, and is the only connection of some
+// isSoleSentryRestarting reports whether a restarted sentry does not respond yet, and is the only connection of some
 // validators to the chain. A redial cannot help those validators, because they have no peer to dial.
-func (r *Runner) awaitsOnlySentry(peers mesh.Mesh, restarted roster.Ordinals) bool {
+func (r *Runner) isSoleSentryRestarting(peers mesh.Mesh, restarted roster.Ordinals) bool {
 	return slices.ContainsFunc(restarted, func(o int) bool {
 		_, responds := peers[o]
 		record := r.PendingTransition(o)
@@ -158,7 +158,7 @@ func (r *Runner) awaitsOnlySentry(peers mesh.Mesh, restarted roster.Ordinals) bo
 // template has halted the chain, only the restarted nodes qualify, because that template must be rolled back before any
 // other validator restarts.
 func (r *Runner) redialFilter(nodeStates *workload.NodeStates, restarted roster.Ordinals, halted bool) func(ordinal int) bool {
-	if r.isOnlyCauseOfHalt(nodeStates, restarted) && r.findTrialTransition(restarted) != nil {
+	if r.isOnlyCauseOfHalt(nodeStates, restarted) && r.findTemplateTestTransition(restarted) != nil {
 		return restarted.Has
 	}
 	return func(o int) bool { return halted || restarted.Has(o) || r.WorkingNodes.Has(o) }

@@ -105,7 +105,7 @@ func (r *Runner) verifyOrRollBackGroup(ctx context.Context, ordinals roster.Ordi
 	if ctx.Err() != nil || cause != nil && !fault.HasCode(cause, fault.TimedOut) {
 		return cause // the next run continues
 	}
-	notTemplateFault := r.failedOnlyToSchedule(ctx, unproven)
+	notTemplateFault := r.failedRegardlessOfTemplate(ctx, unproven)
 	if notTemplateFault {
 		cause = fault.New(fault.TimedOut, "%w: %w", errUnscheduled, cause)
 	}
@@ -165,7 +165,7 @@ func (r *Runner) undoAccidentalRevision(ctx context.Context, failed roster.Ordin
 }
 
 // rollBackOrStall rolls back the failed restarts that allow it, and stalls the others. notTemplateFault is true if the
-// pods only failed to be scheduled in time (see failedOnlyToSchedule). halted is true if the batch began on a halted
+// pods only failed to be scheduled in time (see failedRegardlessOfTemplate). halted is true if the batch began on a halted
 // chain.
 func (r *Runner) rollBackOrStall(ctx context.Context, unproven roster.Ordinals, cause error, notTemplateFault, halted bool) error {
 	nodeStates, err := r.ListNodeStates(ctx)

@@ -16,11 +16,11 @@ import (
 // its template.
 var errUnscheduled = errors.New("the new pod could not be scheduled")
 
-// failedOnlyToSchedule reports whether every failed restart has a cause other than the new pod template. There are two
+// failedRegardlessOfTemplate reports whether every failed restart has a cause other than the new pod template. There are two
 // such causes:
 //   - The pod is unschedulable, and its previous revision has the same scheduling constraints.
 //   - The pod was created only after its validator had been jailed.
-func (r *Runner) failedOnlyToSchedule(ctx context.Context, failed roster.Ordinals) bool {
+func (r *Runner) failedRegardlessOfTemplate(ctx context.Context, failed roster.Ordinals) bool {
 	return len(failed) > 0 && !slices.ContainsFunc(failed, func(o int) bool {
 		if !r.unscheduledNodes.Has(o) {
 			return !r.wasJailedBeforeStart(o)

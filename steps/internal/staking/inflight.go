@@ -137,7 +137,7 @@ func awaitAll(ctx context.Context, session *step.Session, planning bool) error {
 		switch {
 		case err != nil || state == waitHalted:
 			return err
-		case state == waitOverdue && !runRepeatsTx(session, ordinal) && !(planning && session.Common.Resume):
+		case state == waitOverdue && !thisRunRepeatsTx(session, ordinal) && !(planning && session.Common.Resume):
 			return PendingTxError(session, ordinal)
 		}
 	}
@@ -220,9 +220,9 @@ func isChainDown(ctx context.Context, session *step.Session) bool {
 	return errors.Is(err, census.ErrNoConsensusData) || err == nil && snapshot.IsHalted()
 }
 
-// runRepeatsTx reports whether the run asks for the same change as a validator's transaction in flight.
+// thisRunRepeatsTx reports whether the run asks for the same change as a validator's transaction in flight.
 // It may then send that change again: the chain accepts it only once.
-func runRepeatsTx(session *step.Session, ordinal int) bool {
+func thisRunRepeatsTx(session *step.Session, ordinal int) bool {
 	op, desired := operation.Get(session.Common.Operation), session.DesiredValidators.Has(ordinal)
 	named := slices.Contains(session.Common.Names, session.Layout.Name(ordinal))
 	joins := desired && op.Stakes

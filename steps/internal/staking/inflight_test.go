@@ -184,7 +184,7 @@ func TestOnlyTheSameChangeRepeatsATransaction(t *testing.T) {
 		var got []step.Operation
 		for _, op := range operations {
 			s.Common.Operation = op
-			if runRepeatsTx(s, 0) {
+			if thisRunRepeatsTx(s, 0) {
 				got = append(got, op)
 			}
 		}

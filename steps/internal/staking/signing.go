@@ -149,7 +149,7 @@ func AcceptSignedTx(ctx context.Context, session *step.Session, keysByOrdinal ma
 // would never need the transaction, and would report success without having sent it.
 func requireMatchingRun(session *step.Session, prepared *v1alpha1.PreparedTx, validatorKeys keys.Validator) error {
 	op, name := operation.Get(prepared.Operation), session.Common.SignedTx.Validator
-	countDiffers := op.TargetsCount() && int(prepared.Validators) != len(session.DesiredValidators)
+	countDiffers := op.HasCountAsGoal() && int(prepared.Validators) != len(session.DesiredValidators)
 	if op.Name != session.Common.Operation || !slices.Equal(prepared.Names, session.Common.Names) || countDiffers {
 		return fault.New(fault.Config, "the transaction of %s was prepared for another run: %s", name, op.CommandLine(network.SubmitParameters(prepared))).
 			WithAdvice("submit the file with %s", remedy.SubmitTx("FILE"))

@@ -150,7 +150,7 @@ func SendBatch(ctx context.Context, session *step.Session, batch []census.Valida
 	for i, validator := range batch {
 		ordinals[i] = validator.Ordinal
 	}
-	keysByOrdinal, err := session.KeysOrRecorded(ctx, ordinals)
+	keysByOrdinal, err := session.ReadKeysOrRecordedPublicKeys(ctx, ordinals)
 	if err != nil {
 		return 0, nil, err
 	}

@@ -89,7 +89,7 @@ func (e *examination) checkStakedKeys(loaded []keys.Validator) {
 		}
 		entry := *recorded
 		entry.KeyMismatch = census.KeyMismatchOf(e.network, entry, validatorKeys)
-		subject := census.FindingSubject{Network: e.network, Order: e.layout, Ordinal: validatorKeys.Ordinal, Halted: halted}
+		subject := census.FindingSubject{Network: e.network, Layout: e.layout, Ordinal: validatorKeys.Ordinal, Halted: halted}
 		if finding, found := subject.KeyFinding(entry); found {
 			e.reportWithFix("staked keys", Failed, e.adviceForFinding(finding), "%s: %s", finding.Node, finding.Message)
 		}

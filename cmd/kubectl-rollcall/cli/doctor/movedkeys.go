@@ -20,7 +20,7 @@ func (e *examination) checkMovedKeys(ctx context.Context) {
 	if len(forbiddenLocations) == 0 {
 		return
 	}
-	found := keycopy.Search{Clients: e.session.Clients, Order: layout}.FindCopies(ctx, forbiddenLocations)
+	found := keycopy.Search{Clients: e.session.Clients, Layout: layout}.FindCopies(ctx, forbiddenLocations)
 	checksBefore := len(e.checks)
 	for _, keyCopy := range found.Copies {
 		editSecret := inCluster(keyCopy.Cluster, e.kubectlCommand("edit secret %s", keyCopy.Secret))

@@ -97,7 +97,7 @@ func (e *examination) checkWorkloads(ctx context.Context) {
 	notCreated := e.checkPodCreation(ctx, check)
 	var findings []census.Finding
 	for _, ordinal := range toCheck.Without(notCreated) {
-		finding := census.FindingSubject{Network: e.network, Order: e.layout, Ordinal: ordinal, Pod: listed.ByOrdinal[ordinal].Pod}.PodFinding(time.Now())
+		finding := census.FindingSubject{Network: e.network, Layout: e.layout, Ordinal: ordinal, Pod: listed.ByOrdinal[ordinal].Pod}.PodFinding(time.Now())
 		if finding.Reason == census.ReasonPodMissing {
 			finding.Message = cmp.Or(listed.ByOrdinal[ordinal].NoPodReason, e.layout.PodName(ordinal)+" does not exist")
 		}
@@ -158,7 +158,7 @@ func (e *examination) checkConditions() {
 // the user must read the messages to choose.
 func (e *examination) adviceForConditions(messages []remedy.Advice) remedy.Advice {
 	all := remedy.Join("; ", messages...)
-	if command := all.OnlyCommandLine(); !command.IsEmpty() {
+	if command := all.SoleCommandLine(); !command.IsEmpty() {
 		return e.qualifyCommand(command)
 	}
 	if len(all.Commands()) > 0 {

@@ -96,7 +96,7 @@ func (m *keyHandover) runWithTemporaryKey(ctx context.Context) error {
 	}
 	record, err := m.session.Adapter.Record(ctx, identity)
 	if err == nil {
-		err = checkArrival(ctx, m.session, m.Ordinal, identity, record)
+		err = checkArrivalBeforeRelease(ctx, m.session, m.Ordinal, identity, record)
 	}
 	return err
 }

@@ -82,7 +82,7 @@ func (m clusterMove) runStages(ctx context.Context, releaseTimeout step.WaitLimi
 	case pending.RemoteSigner:
 		sourceStopped, err = m.switchNodes(ctx)
 	default:
-		sourceStopped = m.stopKeylessSource(ctx)
+		sourceStopped = m.fenceKeylessSource(ctx)
 		err = m.startDestinationWithKey(ctx, releaseTimeout)
 	}
 	if err == nil {

@@ -91,10 +91,10 @@ func (m clusterMove) stopSourceSigning(ctx context.Context, timeout step.WaitLim
 // meanwhile.
 const sourceTimeout = 5 * time.Second
 
-// stopKeylessSource fences the source: it scales the StatefulSet to zero, and adds a scheduling gate that keeps its pod
+// fenceKeylessSource fences the source: it scales the StatefulSet to zero, and adds a scheduling gate that keeps its pod
 // from starting. It reports whether that succeeded. A failure does not stop the move, because the source no longer has
 // the key.
-func (m clusterMove) stopKeylessSource(ctx context.Context) bool {
+func (m clusterMove) fenceKeylessSource(ctx context.Context) bool {
 	pending := m.PendingTransition(m.ordinal)
 	if pending.FromCluster == pending.ToCluster { // the move was cancelled
 		return false

@@ -57,7 +57,7 @@ func planArrival(ctx context.Context, s *step.Session, secretKeys keys.Validator
 	}
 	workloads, err := s.Workload.List(ctx)
 	if err == nil && minSigningHeight == 0 {
-		err = plan.CheckIncomingTemplateDeployed(s.Network, workloads, secretKeys.Ordinal)
+		err = plan.CheckCopySourceDeployed(s.Network, workloads, secretKeys.Ordinal)
 	}
 	if err == nil { // checked in both runs, so that a problem shows while the source still signs
 		err = checkArrivalRestart(ctx, s, workloads, secretKeys.Ordinal)
@@ -149,7 +149,7 @@ func checkTemporaryKey(ctx context.Context, s *step.Session, secretKeys keys.Val
 	}
 	record, err := s.Adapter.Record(ctx, id)
 	if err == nil {
-		err = checkArrival(ctx, s, secretKeys.Ordinal, id, record)
+		err = checkArrivalBeforeRelease(ctx, s, secretKeys.Ordinal, id, record)
 	}
 	if fault.HasCode(err, fault.Transient) {
 		if workloads, listErr := s.Workload.List(ctx); listErr == nil && workloads.ByOrdinal[secretKeys.Ordinal].ExpectsPod {
@@ -161,10 +161,10 @@ func checkTemporaryKey(ctx context.Context, s *step.Session, secretKeys keys.Val
 	return err
 }
 
-// checkArrival calls MayArrive, and adds the checks that would come too late once the source network has released the
+// checkArrivalBeforeRelease calls MayArrive, and adds the checks that would come too late once the source network has released the
 // key.
-func checkArrival(ctx context.Context, s *step.Session, ordinal int, id chain.Identity, record chain.StakingRecord) error {
-	if err := cmp.Or(MayArrive(s, ordinal, id, record), s.CheckSecretNotCached(ctx, ordinal)); err != nil {
+func checkArrivalBeforeRelease(ctx context.Context, s *step.Session, ordinal int, id chain.Identity, record chain.StakingRecord) error {
+	if err := cmp.Or(CheckMayArrive(s, ordinal, id, record), s.CheckSecretNotCached(ctx, ordinal)); err != nil {
 		return err
 	}
 	_, chainJails := s.Adapter.(chain.DowntimeLimiter)
@@ -186,9 +186,9 @@ func checkArrival(ctx context.Context, s *step.Session, ordinal int, id chain.Id
 	return plan.CheckIncomingHandoverDowntime(s.Network, observed, ordinal, blocksUntilJail)
 }
 
-// MayArrive checks that a validator can move to this network. Its operator account must have a stake, and the staked
+// CheckMayArrive checks that a validator can move to this network. Its operator account must have a stake, and the staked
 // consensus key must differ from the key in id, which is the temporary key of the chain node in this network.
-func MayArrive(s *step.Session, ordinal int, id chain.Identity, record chain.StakingRecord) error {
+func CheckMayArrive(s *step.Session, ordinal int, id chain.Identity, record chain.StakingRecord) error {
 	if record.Stakeless && record.Status == chain.Unstaked { // on a chain without staking, no operator account links the two keys
 		return nil
 	}

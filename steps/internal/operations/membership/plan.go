@@ -64,7 +64,7 @@ func planFromCensus(
 	if err := plan.CheckNoOtherJailedCrashing(s.Network, observed, s.Common.Operation, s.DesiredValidators, s.Common.Names); err != nil {
 		return step.Result{}, err
 	}
-	if err := checkOperators(ctx, s, observed); err != nil {
+	if err := checkLeavingOperatorKeys(ctx, s, observed); err != nil {
 		return step.Result{}, err
 	}
 	if !operation.Get(s.Common.Operation).OnlyStakes() {
@@ -189,10 +189,10 @@ func RecordMembers(ctx context.Context, s *step.Session, running int) (err error
 	return err
 }
 
-// checkOperators verifies the operator keys of leaving validators that are in the consensus set, but have no staking
+// checkLeavingOperatorKeys verifies the operator keys of leaving validators that are in the consensus set, but have no staking
 // record. Either such a validator has just left, or its Secret holds the wrong operator key, in which case it cannot
 // be unstaked.
-func checkOperators(ctx context.Context, s *step.Session, observed *census.Census) error {
+func checkLeavingOperatorKeys(ctx context.Context, s *step.Session, observed *census.Census) error {
 	var identities []chain.Identity
 	for _, validator := range observed.Validators {
 		if !s.DesiredValidators.Has(validator.Ordinal) && validator.SetEntry != nil && validator.StakingRecord.Status == chain.Unstaked {

@@ -127,7 +127,7 @@ func setRunningPods(ctx context.Context, s *step.Session, observed *census.Censu
 	if err != nil {
 		return false, err
 	}
-	if err := plan.CheckStartTemplate(vnet, observed.NodeStates, podsToRun); err != nil {
+	if err := plan.CheckStatefulSetsMayStart(vnet, observed.NodeStates, podsToRun); err != nil {
 		return false, err
 	}
 	if err := gate.DeleteSurplusPods(ctx, s, observed, observed.NodeStates.ExpectedValidators().Without(podsToRun)); err != nil {

@@ -63,7 +63,7 @@ func (r *recovery) verifyBatch(ctx context.Context, batch roster.Ordinals) error
 	validators := roster.WithoutFollowers(batch)
 	followers := batch.Without(validators)
 	if len(validators) > 0 {
-		err := r.verifyGroup(ctx, validators)
+		err := r.awaitSignaturesOrStall(ctx, validators)
 		if step.IsStall(err) {
 			return step.NeedsUser(followers, err) // the periodic reconciliation checks each follower once the chain runs
 		}
@@ -75,7 +75,7 @@ func (r *recovery) verifyBatch(ctx context.Context, batch roster.Ordinals) error
 	for _, ordinal := range followers {
 		// If this follower has stalled, write that to the status now, because the run continues with the next follower,
 		// and returns only the first failure.
-		err := r.session.StoreStalls(ctx, r.verifyGroup(ctx, roster.Ordinals{ordinal}))
+		err := r.session.StoreStalls(ctx, r.awaitSignaturesOrStall(ctx, roster.Ordinals{ordinal}))
 		if err != nil && !fault.HasCode(err, fault.TimedOut) {
 			return err
 		}

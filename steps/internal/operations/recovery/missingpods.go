@@ -26,7 +26,7 @@ func (r *recovery) startMissingPods(ctx context.Context) (roster.Ordinals, error
 	if len(missing) == 0 {
 		return nil, nil
 	}
-	if err := plan.CheckStartTemplate(r.session.Network, nodeStates, missing); err != nil {
+	if err := plan.CheckStatefulSetsMayStart(r.session.Network, nodeStates, missing); err != nil {
 		return nil, err
 	}
 	r.session.Log.Info("starting " + r.JoinNames(missing))

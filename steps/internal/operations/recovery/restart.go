@@ -111,9 +111,9 @@ func (r *recovery) takeBaselines(ctx context.Context, nodeStates *workload.NodeS
 	}
 }
 
-// stallOnDataLoss marks the batch as stalled if cause reports that a node has lost chain data (see takeBaselines), or
+// stallOnDataLossOrRefusal marks the batch as stalled if cause reports that a node has lost chain data (see takeBaselines), or
 // if cause is a refusal. It returns any other error as it is.
-func (r *recovery) stallOnDataLoss(batch roster.Ordinals, cause error) error {
+func (r *recovery) stallOnDataLossOrRefusal(batch roster.Ordinals, cause error) error {
 	if advice := r.Baselines.AdviceFor(cause); !advice.IsEmpty() {
 		return step.NeedsUser(batch, fault.New(fault.TimedOut, "the recovery has stopped").Wrap(cause).WithAdvice("%s", advice))
 	}
@@ -199,7 +199,7 @@ func (r *recovery) restart(ctx context.Context, batch roster.Ordinals, haltProve
 	if refusal != nil {
 		refused := gate.RefusalsIn(refusal).Nodes()
 		if len(refused) == 0 || fault.HasCode(refusal, fault.Transient) {
-			return r.stallOnDataLoss(batch, refusal)
+			return r.stallOnDataLossOrRefusal(batch, refusal)
 		}
 		// The advice must name the recover command rather than say "run the command again", because a run of any other
 		// command might be finishing this recovery.
@@ -317,8 +317,8 @@ func mightBeVoting(observed *census.Census, ordinal int, nodeState workload.Node
 	return validator.Node.Height > height || workload.IsReady(nodeState.Pod) && observed.Height < height+2
 }
 
-// verifyGroup waits for the restarted validators' signatures, and stalls the transitions of those that do not sign.
-func (r *recovery) verifyGroup(ctx context.Context, batch roster.Ordinals) error {
+// awaitSignaturesOrStall waits for the restarted validators' signatures, and stalls the transitions of those that do not sign.
+func (r *recovery) awaitSignaturesOrStall(ctx context.Context, batch roster.Ordinals) error {
 	height := r.PendingTransition(batch[0]).Height
 	proven, unproven, cause := r.Prove(ctx, batch, restart.ProofOptions{Abort: r.newAbortCheck(height)})
 	if ctx.Err() != nil || cause != nil && !fault.HasCode(cause, fault.TimedOut) {
@@ -340,7 +340,7 @@ func (r *recovery) verifyGroup(ctx context.Context, batch roster.Ordinals) error
 	}
 	switch {
 	case len(unproven) == 0, !r.Baselines.AdviceFor(cause).IsEmpty():
-		return r.stallOnDataLoss(unproven, cause)
+		return r.stallOnDataLossOrRefusal(unproven, cause)
 	case chainResumed():
 		// Turn the transitions of the nodes that do not sign into ordinary restarts. The periodic reconciliation leaves
 		// such a restart alone until the node works.

@@ -346,16 +346,16 @@ func (r *jobReplacer) removeRequest(ctx context.Context) error {
 	if err := r.deleteJobs(ctx, "", nodeapi.RestorePreviousData, nodeapi.DeletePreviousData); err != nil {
 		return err
 	}
-	if err := r.revertStagedImage(ctx); err != nil {
+	if err := r.revertFutureUpgradeImage(ctx); err != nil {
 		return err
 	}
 	return gate.StartNode(ctx, r.session, precondition.Resync, r.ordinal)
 }
 
-// revertStagedImage takes the image of a future chain upgrade out of the pod template, so that the node does not start
+// revertFutureUpgradeImage takes the image of a future chain upgrade out of the pod template, so that the node does not start
 // with that image too early (see rollout.Planner.UpdatesBeforeStart). It reads the ValidatorNetwork again, because the
 // user might have declared the upgrade during this run.
-func (r *jobReplacer) revertStagedImage(ctx context.Context) error {
+func (r *jobReplacer) revertFutureUpgradeImage(ctx context.Context) error {
 	vnet, err := r.session.Store.Get(ctx)
 	if err != nil || len(rollout.FutureUpgrades(vnet)) == 0 {
 		return err

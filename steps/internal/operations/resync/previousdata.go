@@ -59,7 +59,7 @@ func (r *jobReplacer) catchUp(ctx context.Context) error {
 	err := r.EditTransitions(ctx, roster.Ordinals{r.ordinal},
 		func(pending *v1alpha1.Transition) { pending.Resync.Revertible, pending.Resync.Conclusion = false, "" })
 	if err == nil {
-		err = r.forgetRunningPod(ctx)
+		err = r.unmarkRunningPod(ctx)
 	}
 	if err == nil {
 		_, err = r.startAndSync(ctx)
@@ -67,9 +67,9 @@ func (r *jobReplacer) catchUp(ctx context.Context) error {
 	return err
 }
 
-// forgetRunningPod handles a pod that was marked for replacement, but was not stopped after all. It clears that pod's
+// unmarkRunningPod handles a pod that was marked for replacement, but was not stopped after all. It clears that pod's
 // UID in the status, so that the running pod counts as the new pod.
-func (r *jobReplacer) forgetRunningPod(ctx context.Context) error {
+func (r *jobReplacer) unmarkRunningPod(ctx context.Context) error {
 	workloads, err := r.ListNodeStates(ctx)
 	if err != nil || !gate.OldPodStillExists(workloads.ByOrdinal[r.ordinal], r.PendingTransition(r.ordinal)) {
 		return err

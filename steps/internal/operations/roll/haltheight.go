@@ -46,13 +46,13 @@ func (r *roller) checkHaltHeightNotWithdrawn(snapshot *census.Census) error {
 	return nil
 }
 
-// checkHaltHeightReachableInTime returns an error if the restarts are too slow to give every node the halt height in
+// checkHaltHeightCanBeSetInTime returns an error if the restarts are too slow to give every node the halt height in
 // time. It does so only while more than half of the nodes lack the setting, when reverting is faster than continuing.
 //
 // With the error, it records the pod templates as failed, which makes the periodic reconciliation remove the setting.
 // The error alone would not be enough. Only this run has measured how slow the restarts are. The reconciliation uses an
 // estimate of the restart time, would conclude that there is enough time, and would continue the roll.
-func (r *roller) checkHaltHeightReachableInTime(ctx context.Context, observed *census.Census) error {
+func (r *roller) checkHaltHeightCanBeSetInTime(ctx context.Context, observed *census.Census) error {
 	height := plan.NextHaltHeight(r.session.Network, observed.Height)
 	if height == 0 || !r.DeploysTemplate || len(r.restartCount) == 0 {
 		return nil

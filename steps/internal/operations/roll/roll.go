@@ -275,7 +275,7 @@ func (r *roller) checkMayContinue(ctx context.Context, snapshot *census.Census) 
 	if err != nil {
 		return err
 	}
-	return r.checkHaltHeightReachableInTime(ctx, snapshot)
+	return r.checkHaltHeightCanBeSetInTime(ctx, snapshot)
 }
 
 // hasTimeForTrials reports whether the roll can wait for trials, the periods for which pods with a new template must

@@ -140,7 +140,7 @@ func (rot *rotation) sendOrAbandon(ctx context.Context, ordinal int) (chain.Rece
 	// the remote signers.
 	needsUserButUnattended := rot.ResumesEarlierRun && (pending.RemoteSigner || rot.session.Network.Spec.Keys.Offline)
 	if !canRotate || secretChanged || needsUserButUnattended {
-		return chain.Receipt{}, rot.abandon(ctx, ordinal)
+		return chain.Receipt{}, rot.abandonUnlessKeyChanged(ctx, ordinal)
 	}
 	// The key change takes the validator down until its pod has restarted. So first wait until the chain would keep its
 	// quorum without this validator. That wait is pointless if the old key has already stopped signing.
@@ -154,7 +154,7 @@ func (rot *rotation) sendOrAbandon(ctx context.Context, ordinal int) (chain.Rece
 	rejected := fault.HasCode(err, fault.Chain) || fault.HasCode(err, fault.Refused) ||
 		fault.HasCode(err, fault.Config) || fault.HasCode(err, fault.SignatureRequired)
 	if rejected {
-		if abandonErr := rot.abandon(ctx, ordinal); abandonErr != nil || rot.PendingTransition(ordinal) == nil {
+		if abandonErr := rot.abandonUnlessKeyChanged(ctx, ordinal); abandonErr != nil || rot.PendingTransition(ordinal) == nil {
 			return receipt, errors.Join(err, abandonErr)
 		}
 		return receipt, nil // abandon has kept the rotation, so an earlier transaction has already rotated the key
@@ -189,12 +189,12 @@ func sendRotationTx(ctx context.Context, s *step.Session, ordinal int) (chain.Re
 	return receipt, err
 }
 
-// abandon gives up a pending rotation if that is still possible. An interrupted run may already have sent the rotation
+// abandonUnlessKeyChanged gives up a pending rotation if that is still possible. An interrupted run may already have sent the rotation
 // transaction, so there are three outcomes:
 //   - The chain still has the old key. The rotation is removed from the status.
 //   - The chain has the new key. The rotation stays in the status, and the result is nil.
 //   - The transaction's outcome is unknown. The rotation stays, and the error marks it as needing the user's attention.
-func (rot *rotation) abandon(ctx context.Context, ordinal int) error {
+func (rot *rotation) abandonUnlessKeyChanged(ctx context.Context, ordinal int) error {
 	if err := staking.AwaitTx(ctx, rot.session, ordinal); err != nil {
 		return err
 	}

@@ -35,7 +35,7 @@ func Plan(ctx context.Context, s *step.Session) (step.Result, error) {
 		if s.LockHold == nil || !workload.IsReady(validator.Pod) {
 			err = plan.RequireSynced(observed, validator)
 		}
-		if err := cmp.Or(err, plan.CheckNoPendingFix(s.Network, observed, validator), staking.CheckChainNotHalted(s, observed, unjailPlan)); err != nil {
+		if err := cmp.Or(err, plan.CheckUnjailNeedsNoRoll(s.Network, observed, validator), staking.CheckChainNotHalted(s, observed, unjailPlan)); err != nil {
 			return step.Result{}, err
 		}
 		// Predict whether the chain would accept the transaction.

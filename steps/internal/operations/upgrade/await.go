@@ -57,7 +57,7 @@ const haltGracePeriod = 5 * time.Second
 type actionWaiter struct {
 	*upgradeRun
 	next                nextAction
-	lastCountedAction   nextAction     // the value of next after the last poll that could count signatures
+	lastSignatureCheck  nextAction     // the value of next after the last poll that could count signatures
 	keepPodReasons      map[int]string // why a halted node keeps its pod, by ordinal
 	getsNoBlocks        bool           // the chain seems halted, or none of the network's nodes follows it
 	outcomeConfirmed    bool           // the chain has applied or skipped the upgrade
@@ -99,8 +99,8 @@ func (run *upgradeRun) awaitNextAction(ctx context.Context) (nextAction, error) 
 	// cause a loop. It would mark all nodes as needing a user. The next periodic reconciliation would see that the
 	// nodes work, and would start another run, whose wait would time out in the same way.
 	if step.IsWaitTimeout(err, waitingFor) && ctx.Err() == nil && wait.areUpgradedValidatorsSigning() {
-		wait.lastCountedAction.done = true
-		return wait.lastCountedAction, nil
+		wait.lastSignatureCheck.done = true
+		return wait.lastSignatureCheck, nil
 	}
 	return wait.next, err
 }

@@ -37,7 +37,7 @@ func checkCosmovisorWithoutEntry(session *step.Session, states *workload.NodeSta
 // cosmovisorReminder returns the condition's reason and message for an entry of spec.upgrades that has passed its
 // checks. The user is still reminded, because an entry with an image does not show that Cosmovisor has the new binary.
 func cosmovisorReminder(session *step.Session, states *workload.NodeStates, planned *plan.Upgrade) (reason string, message remedy.Advice) {
-	if planned.SwitchesInPlace && states.MightHideCosmovisor(session.DesiredValidators) {
+	if planned.SwitchesInPlace && states.IsCosmovisorUncertain(session.DesiredValidators) {
 		return ReasonCosmovisorUnconfirmed, remedy.Text("the chain plans " + Describe(planned.Name, planned.Height) + "; " +
 			plan.UnconfirmedCosmovisorWarning)
 	}
@@ -51,7 +51,7 @@ func cosmovisorReminder(session *step.Session, states *workload.NodeStates, plan
 // possibleCosmovisorNote returns text to append to an alert if a pod's start script may run Cosmovisor. The alert would
 // be unnecessary in that case. It returns "" if no pod suggests Cosmovisor.
 func possibleCosmovisorNote(session *step.Session, states *workload.NodeStates) string {
-	if !states.MightHideCosmovisor(session.DesiredValidators) {
+	if !states.IsCosmovisorUncertain(session.DesiredValidators) {
 		return ""
 	}
 	return " (DAEMON_NAME is set: if Cosmovisor runs the nodes, set spec.workload.cosmovisor to true)"

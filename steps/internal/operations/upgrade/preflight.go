@@ -129,7 +129,7 @@ func (run *upgradeRun) missingKeyAdvice(ctx context.Context, ordinals roster.Ord
 			continue
 		}
 		fix := remedy.RestoreKey.WithText("restore the staked key in the Secret")
-		if errors.Is(err, precondition.ErrReturnedKey) {
+		if errors.Is(err, precondition.ErrRemoteSignerKeyInSecret) {
 			fix = remedy.RemovePrivateKey.WithText("replace the private key with its public key in the Secret")
 		}
 		return remedy.New("%s of %s, then run: %s", fix, run.session.Layout.Name(o), remedy.Upgrade())

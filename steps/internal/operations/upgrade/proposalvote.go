@@ -208,7 +208,7 @@ func formatPercent(share *big.Rat) string {
 }
 
 func (vote *proposalVote) addVoter(ctx context.Context, validator census.Validator) error {
-	loaded, err := vote.session.KeysOrRecorded(ctx, []int{validator.Ordinal})
+	loaded, err := vote.session.ReadKeysOrRecordedPublicKeys(ctx, []int{validator.Ordinal})
 	if err != nil {
 		return err
 	}

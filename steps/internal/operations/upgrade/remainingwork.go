@@ -165,7 +165,7 @@ func (obs *Observation) remainingWorkOfNode(ctx context.Context, snapshot *censu
 			return work, true
 		}
 		work += fmt.Sprintf(", and needs a snapshot from above height %d", record.Height)
-	case rollout.UpgradeThatOutdatesNextPod(vnet, state) != nil && obs.needsNewTemplate(ordinal):
+	case rollout.UpgradeThatOutdatesNextPod(vnet, state) != nil && obs.nextPodNeedsNewBinary(ordinal):
 		work = "a lost pod of " + obs.NodeStates.Layout.Workload(ordinal).String() + " would get the previous binary"
 		if canFixTemplate(vnet, record, state) {
 			return work, true
@@ -176,8 +176,8 @@ func (obs *Observation) remainingWorkOfNode(ctx context.Context, snapshot *censu
 	return work, false
 }
 
-// needsNewTemplate reports whether a node's pod must get the new binary if it is deleted and recreated now.
-func (obs *Observation) needsNewTemplate(ordinal int) bool {
+// nextPodNeedsNewBinary reports whether a node's pod must get the new binary if it is deleted and recreated now.
+func (obs *Observation) nextPodNeedsNewBinary(ordinal int) bool {
 	states, vnet := obs.NodeStates, obs.session.Network
 	if !states.SharesStatefulSet(ordinal) {
 		return rollout.UpgradeThatOutdatesPod(vnet, states.ByOrdinal[ordinal]) == nil
@@ -188,7 +188,7 @@ func (obs *Observation) needsNewTemplate(ordinal int) bool {
 	if record := vnet.Status.Upgrades[0]; record.Applied && obs.Head < record.Height && len(slices.DeleteFunc(states.ExpectedNodes(), isBehind)) == 0 {
 		return false // no pod or node shows the upgrade, so the nodes may be starting a new chain
 	}
-	return !isWholeSetBehind(states, ordinal, isBehind)
+	return !isWholeStatefulSetBehind(states, ordinal, isBehind)
 }
 
 // wouldLoseBinary reports whether an upgraded pod would come back with the previous binary, and a run can correct that.

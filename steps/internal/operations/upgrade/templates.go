@@ -26,9 +26,9 @@ func (run *upgradeRun) planTemplates(next nextAction, bases map[string]string) [
 	nodesBelowHeight := slices.DeleteFunc(run.targetNodes.Without(next.haltedNodes), func(o int) bool {
 		return !run.stillNeedsPreviousBinary(o, next.nodeStates.ByOrdinal[o])
 	})
-	nodes := slices.DeleteFunc(slices.Clone(run.targetNodes), func(o int) bool { return isWholeSetBehind(next.nodeStates, o, nodesBelowHeight.Has) })
+	nodes := slices.DeleteFunc(slices.Clone(run.targetNodes), func(o int) bool { return isWholeStatefulSetBehind(next.nodeStates, o, nodesBelowHeight.Has) })
 	return planner.UpdatesToDeploy(rollout.ImageDeployment{
-		Image: run.record.Image, Bases: bases, ChainResumed: run.record.Applied, StartedByUser: run.retryRequested, IsLateCleanup: run.onlyLateNodesRemain,
+		Image: run.record.Image, Bases: bases, ChainResumed: run.record.Applied, StartedByUser: run.retryRequested, FinishesEarlierUpgrade: run.onlyLateNodesRemain,
 		HaltHeightsToRemove: usedHaltHeights,
 		Nodes:               nodes, HaltedNodes: next.haltedNodes, UpgradedNodes: run.syncedNodes, NodesBelowHeight: nodesBelowHeight,
 	})
@@ -78,11 +78,11 @@ func (run *upgradeRun) stillNeedsPreviousBinary(ordinal int, state workload.Node
 	return state.Pod == nil || run.needsNewBinary(ordinal, state)
 }
 
-// isWholeSetBehind reports whether a node shares its StatefulSet with other nodes, and all of them are below the
+// isWholeStatefulSetBehind reports whether a node shares its StatefulSet with other nodes, and all of them are below the
 // upgrade's height. This happens when sentries halt before their validators, or the reverse. Such a StatefulSet keeps
 // its pod template, because a recreated pod still needs the previous binary. The result is always false in a network
 // without followers (non-validator nodes, such as sentries).
-func isWholeSetBehind(states *workload.NodeStates, ordinal int, isBehind func(int) bool) bool {
+func isWholeStatefulSetBehind(states *workload.NodeStates, ordinal int, isBehind func(int) bool) bool {
 	return len(states.Layout.Followers()) > 0 && states.SharesStatefulSet(ordinal) && !slices.ContainsFunc(states.ExpectedNodes(), func(o int) bool {
 		return states.InSameStatefulSet(o, ordinal) && !isBehind(o)
 	})

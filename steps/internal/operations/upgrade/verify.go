@@ -52,7 +52,7 @@ func (w *actionWaiter) verifyUpgradedNodes(ctx context.Context, observed *Observ
 	if err := w.confirmChainHistory(ctx, snapshot, nodesToVerify.Without(w.next.unverifiedNodes)); err != nil {
 		return w.failIfPermanent(err)
 	}
-	w.lastCountedAction = w.next
+	w.lastSignatureCheck = w.next
 	return step.DoneIf(done, joinNotes(waiting, note)), nil
 }
 
@@ -148,20 +148,20 @@ func (w *actionWaiter) isAnyWorthAwaiting(observed *Observation, laggingNodes ro
 
 // areUpgradedValidatorsSigning reports whether upgraded validators have just been seen to sign on a running chain.
 func (w *actionWaiter) areUpgradedValidatorsSigning() bool {
-	return w.lastCountedAction.signingCount > 0 && w.runner.HasRecentCensus(w.runner.Timeouts.ReadyPoll) && !w.runner.LastCensus.IsHalted()
+	return w.lastSignatureCheck.signingCount > 0 && w.runner.HasRecentCensus(w.runner.Timeouts.ReadyPoll) && !w.runner.LastCensus.IsHalted()
 }
 
 // hasWaitedEnough reports whether to stop waiting for the nodes that lag or crash.
 func (w *actionWaiter) hasWaitedEnough(snapshot *census.Census) bool {
-	blocksOtherWork := slices.ContainsFunc(network.NodesInTransition(w.session.Network), func(o int) bool { return w.needsAnotherRun(snapshot, o) })
+	blocksOtherWork := slices.ContainsFunc(network.NodesInTransition(w.session.Network), func(o int) bool { return w.missesBlocksUntilAnotherRun(snapshot, o) })
 	return blocksOtherWork || time.Since(w.lateNodesWaitStart) >= w.lateNodesLimit.MinDuration &&
 		snapshot.Height-w.lateNodesWaitHeight >= w.lateNodesLimit.Blocks
 }
 
-// needsAnotherRun reports whether a validator misses blocks until another operation, such as a key rotation, is
+// missesBlocksUntilAnotherRun reports whether a validator misses blocks until another operation, such as a key rotation, is
 // finished. That operation needs the network's lock, which the upgrade holds. The upgrade must therefore end soon,
 // before the validator is jailed.
-func (w *actionWaiter) needsAnotherRun(snapshot *census.Census, ordinal int) bool {
+func (w *actionWaiter) missesBlocksUntilAnotherRun(snapshot *census.Census, ordinal int) bool {
 	pendingWork, validator, state := w.runner.PendingTransition(ordinal), snapshot.Get(ordinal), snapshot.NodeStates.ByOrdinal[ordinal]
 	switch {
 	case pendingWork.Stalled != "" || validator == nil || validator.SetEntry == nil:

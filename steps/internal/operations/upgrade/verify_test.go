@@ -30,7 +30,7 @@ func TestATimedOutUpgradeConcludesOnlyOnCurrentSignatures(t *testing.T) {
 			_, err := g.TakeCensus(t.Context())
 			require.NoError(t, err)
 			time.Sleep(c.age) // virtual time
-			w := actionWaiter{upgradeRun: &upgradeRun{runner: g}, lastCountedAction: nextAction{signingCount: c.signing}}
+			w := actionWaiter{upgradeRun: &upgradeRun{runner: g}, lastSignatureCheck: nextAction{signingCount: c.signing}}
 			require.Equal(t, c.want, w.areUpgradedValidatorsSigning())
 		})
 	}
