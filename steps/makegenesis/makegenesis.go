@@ -2,7 +2,7 @@
 // validators. For an existing chain it generates only the keys, and starts nodes that are staked
 // later.
 //
-// The step writes each key only to its Secret, and uses an existing Secret unchanged. With spec.keys.operatorSecretName,
+// The step writes each key only to its Secret, and uses an existing Secret unchanged. With spec.keys.operatorSecret,
 // each operator key gets a separate Secret. With spec.keys.offline, no operator key is generated. Once a genesis
 // exists, nothing is generated, and the step only reports the settings that have changed since.
 //

@@ -15,7 +15,7 @@ import (
 )
 
 // newKeys generates the content of a validator's Secret. It leaves out the operator key if that key belongs in a
-// separate Secret (spec.keys.operatorSecretName) or outside the cluster (spec.keys.offline).
+// separate Secret (spec.keys.operatorSecret) or outside the cluster (spec.keys.offline).
 func (m genesisMaker) newKeys() (map[string][]byte, error) {
 	content, err := genesis.NewKeys(rand.Reader)
 	if keysSpec := m.session.Network.Spec.Keys; keysSpec.Offline || keysSpec.OperatorSecret != "" {
