@@ -7,18 +7,23 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// Map calls process for each item, at most limit at a time, and returns the results in the items' order.
-func Map[T, R any](items []T, limit int, process func(T) R) []R {
+// Each calls process for each item and its index, at most limit at a time, and waits for all calls.
+func Each[T any](items []T, limit int, process func(int, T)) {
 	var calls errgroup.Group
 	calls.SetLimit(limit)
-	results := make([]R, len(items))
 	for i, item := range items {
 		calls.Go(func() error {
-			results[i] = process(item)
+			process(i, item)
 			return nil
 		})
 	}
-	_ = calls.Wait() // the calls above always return nil; a caller that needs errors puts them in R
+	_ = calls.Wait() // the calls above always return nil
+}
+
+// Map calls process for each item, at most limit at a time, and returns the results in the items' order.
+func Map[T, R any](items []T, limit int, process func(T) R) []R {
+	results := make([]R, len(items))
+	Each(items, limit, func(i int, item T) { results[i] = process(item) })
 	return results
 }
 

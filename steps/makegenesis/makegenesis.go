@@ -19,7 +19,6 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
-	"sync"
 	"time"
 
 	"github.com/sethvargo/go-retry"
@@ -30,6 +29,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/genesis"
+	"github.com/rollcall-dev/rollcall/internal/concurrent"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
 	"github.com/rollcall-dev/rollcall/internal/kube"
@@ -145,12 +145,10 @@ func (m genesisMaker) startValidators(ctx context.Context, layout roster.Layout,
 	if !layout.HasNamedValidators() { // all validators share one StatefulSet
 		return m.startStatefulSet(ctx, layout, 0, desiredCount)
 	}
-	var group sync.WaitGroup
 	startedByOrdinal, errs := make([]int, stored.Validators), make([]error, stored.Validators)
-	for ordinal := range startedByOrdinal {
-		group.Go(func() { startedByOrdinal[ordinal], errs[ordinal] = m.startStatefulSet(ctx, layout, ordinal, 1) })
-	}
-	group.Wait()
+	concurrent.Each(startedByOrdinal, len(startedByOrdinal), func(ordinal, _ int) {
+		startedByOrdinal[ordinal], errs[ordinal] = m.startStatefulSet(ctx, layout, ordinal, 1)
+	})
 	for _, count := range startedByOrdinal {
 		started += count
 	}

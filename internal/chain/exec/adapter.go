@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/concurrent"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/keys"
 )
@@ -220,23 +221,16 @@ func (a *Adapter) Commits(ctx context.Context, endpoint chain.Endpoint, from, to
 	setUnchanged := reflect.DeepEqual(firstSet.Members, lastSet.Members)
 	commits := make([]chain.Commit, to-from+1)
 	errs := make([]error, len(commits))
-	var wg sync.WaitGroup
-	slots := make(chan struct{}, maxParallelCommands)
-	for i := range commits {
-		wg.Go(func() {
-			slots <- struct{}{}
-			defer func() { <-slots }()
-			height, set := from+int64(i), lastSet
-			if !setUnchanged {
-				set, errs[i] = a.querySet(ctx, endpoint, height)
-				if errs[i] != nil {
-					return
-				}
+	concurrent.Each(commits, maxParallelCommands, func(i int, _ chain.Commit) {
+		height, set := from+int64(i), lastSet
+		if !setUnchanged {
+			set, errs[i] = a.querySet(ctx, endpoint, height)
+			if errs[i] != nil {
+				return
 			}
-			commits[i], errs[i] = a.queryCommit(ctx, endpoint, height, set)
-		})
-	}
-	wg.Wait()
+		}
+		commits[i], errs[i] = a.queryCommit(ctx, endpoint, height, set)
+	})
 	return commits, errors.Join(errs...)
 }
 

@@ -17,12 +17,12 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/concurrent"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/plan"
@@ -154,15 +154,11 @@ func SendBatch(ctx context.Context, session *step.Session, batch []census.Valida
 	if err != nil {
 		return 0, nil, err
 	}
-	var wg sync.WaitGroup
 	sender := NewSender(session, ordinals...)
 	receipts, errs := make([]chain.Receipt, len(batch)), make([]error, len(batch))
-	for i, validator := range batch {
-		wg.Go(func() {
-			receipts[i], errs[i] = sendOne(ctx, sender, action, validator, keysByOrdinal[validator.Ordinal])
-		})
-	}
-	wg.Wait()
+	concurrent.Each(batch, len(batch), func(i int, validator census.Validator) {
+		receipts[i], errs[i] = sendOne(ctx, sender, action, validator, keysByOrdinal[validator.Ordinal])
+	})
 	failed = map[int]error{}
 	for i, validator := range batch {
 		receipt := receipts[i]

@@ -4,11 +4,11 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/concurrent"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/plan"
@@ -29,16 +29,12 @@ type voter struct {
 // must hold the lock.
 func (vote *proposalVote) sendVotes(ctx context.Context) error {
 	return vote.session.SendRecordedTransactions(ctx, v1alpha1.TxVote, func(origin chain.Origin) error {
-		var senders sync.WaitGroup
 		missing := vote.missingVoters()
 		receipts := make([]chain.Receipt, len(missing))
-		for i, v := range missing {
-			senders.Go(func() {
-				receipts[i], v.failure = vote.adapter.Vote(ctx, chain.VoteRequest{Keys: v.keys, Proposal: vote.proposalID, Origin: origin})
-				v.hasVoted = v.failure == nil
-			})
-		}
-		senders.Wait()
+		concurrent.Each(missing, len(missing), func(i int, v *voter) {
+			receipts[i], v.failure = vote.adapter.Vote(ctx, chain.VoteRequest{Keys: v.keys, Proposal: vote.proposalID, Origin: origin})
+			v.hasVoted = v.failure == nil
+		})
 		return vote.reportVotes(missing, receipts)
 	})
 }
