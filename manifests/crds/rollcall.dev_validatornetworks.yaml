@@ -117,10 +117,9 @@ spec:
                     type: string
                   witnesses:
                     description: |-
-                      Witnesses are RPC URLs of sentries or other nodes of the chain that are not validators of this
-                      network. Rollcall reads heights, commits and upgrade plans from them when its own nodes are
-                      down or behind. {ROLLCALL_RPC_NAME}, as the URL or a part of it, is replaced with that entry of
-                      Secret rollcall-settings.
+                      Witnesses are RPC URLs of sentries or other nodes of the chain that are not validators of this network. Rollcall
+                      reads heights, commits and upgrade plans from them when its own nodes are down or behind. {ROLLCALL_RPC_NAME}, as
+                      the URL or a part of it, is replaced with the value of the key ROLLCALL_RPC_NAME in Secret rollcall-settings.
                     items:
                       maxLength: 512
                       pattern: ^(https?://[^\s]+|\{ROLLCALL_RPC_[A-Z0-9_]+\}[^\s]*)$
@@ -143,8 +142,9 @@ spec:
                 properties:
                   default:
                     description: |-
-                      Default is the member that runs the validators without a cluster in spec.workload.nodes. If it is
-                      set, runs can start in any member. Otherwise they must start in the cluster of the validators.
+                      Default is the member cluster that hosts every validator for which spec.workload.nodes specifies no cluster. If
+                      it is set, operations can start in any member cluster. Otherwise they must start in the cluster of the
+                      validators.
                     maxLength: 253
                     minLength: 1
                     type: string
@@ -177,7 +177,9 @@ spec:
                   rule: '!has(self.default) || self.default in self.names'
               drift:
                 default: {}
-                description: DriftSpec configures reconcile.
+                description: |-
+                  DriftSpec configures reconcile, Rollcall's automatic repair of drift (differences between the desired and the
+                  observed state).
                 properties:
                   policy:
                     default: adopt
@@ -197,9 +199,9 @@ spec:
                     type: boolean
                   templates:
                     description: |-
-                      Templates specifies how reconcile responds to a changed pod template, under every policy. With
-                      pause, it keeps the StatefulSets' rollouts paused, and only reports the change. With roll, it also
-                      deploys the change to one node at a time. Neither value allows a transaction.
+                      Templates specifies how reconcile responds to a changed pod template, under every policy. With pause, it keeps
+                      the StatefulSets' rollouts paused, and only reports the change. With roll, it also deploys the change to one node
+                      at a time. Neither value permits reconcile to send a transaction; only policy does.
                     enum:
                     - pause
                     - roll
@@ -220,8 +222,8 @@ spec:
                     type: string
                   offline:
                     description: |-
-                      Offline makes Rollcall use no operator key. A run that needs a transaction prepares it and exits
-                      with code 8; kubectl rollcall tx submit continues with the signed transaction. It requires the
+                      Offline makes Rollcall use no operator key. An operation that needs a transaction stores it unsigned in the
+                      status and exits with code 8; kubectl rollcall tx submit continues with the signed transaction. It requires the
                       cosmos adapter.
                     type: boolean
                   operatorEntry:
@@ -322,9 +324,11 @@ spec:
                     type: boolean
                   restartSeconds:
                     description: |-
-                      RestartSeconds is how long a validator is expected to be silent while its pod restarts; 15 if
-                      absent. The pod's grace period and a roll's slowest restart raise it. If it is set, a grace
-                      period that could get the validator jailed is shortened instead of refusing the restart.
+                      RestartSeconds is how long a validator is expected to be silent while its pod restarts; 15 if absent. Rollcall
+                      uses it to predict whether a restart would get the validator jailed. It assumes a longer time if the pod has a
+                      long termination grace period, or if an earlier restart of the same roll (rolling restart) took longer. If the
+                      grace period alone could get the validator jailed, Rollcall normally refuses the restart. With this field set, it
+                      shortens the grace period instead.
                     format: int32
                     maximum: 86400
                     minimum: 1
@@ -340,9 +344,9 @@ spec:
                     type: integer
                   survive:
                     description: |-
-                      Survive is the kind of failure domain whose loss the chain must tolerate: any one Kubernetes
-                      node, zone or member cluster. A change of the members is refused if it breaks this rule, or worsens a
-                      network that already breaks it. Repairs are never refused.
+                      Survive is the kind of failure domain whose loss the chain must tolerate: any one Kubernetes node, zone or member
+                      cluster. Adding or removing validators is refused if it would break this rule, or would make an existing
+                      violation worse. Repairs are never refused.
                     enum:
                     - node
                     - zone
@@ -350,15 +354,16 @@ spec:
                     type: string
                   trialSeconds:
                     description: |-
-                      TrialSeconds is how long the first validator of a roll must stay ready before the roll continues.
-                      The StatefulSet's minReadySeconds and a changed liveness probe can make the trial longer.
+                      TrialSeconds is how long the first restarted validator of a roll (rolling restart) must stay ready before the
+                      next validator is restarted. The StatefulSet's minReadySeconds and a changed liveness probe can make this wait
+                      longer.
                     format: int32
                     maximum: 86400
                     minimum: 1
                     type: integer
                   unjail:
-                    description: Unjail allows scale-up and reconcile to unjail a
-                      validator of the roster.
+                    description: Unjail allows a scale-up and reconcile (Rollcall's
+                      automatic repair) to unjail a validator of this network.
                     type: boolean
                 type: object
               stake:
@@ -407,7 +412,7 @@ spec:
                           type: string
                         moniker:
                           description: Moniker is the validator's public name. Defaults
-                            to name.
+                            to the field name.
                           maxLength: 70
                           type: string
                         name:
@@ -418,9 +423,9 @@ spec:
                           type: string
                         operator:
                           description: |-
-                            Operator is the address of the operator's account, or its validator address. It is required
-                            only to create a validator whose operator key is not in the cluster. The address of an
-                            existing validator is found on the chain.
+                            Operator is the address of the validator's operator, in account form (cosmos1...) or validator form
+                            (cosmosvaloper1...). It is required only to create a validator whose operator key is not in the cluster. The
+                            address of an existing validator is found on the chain.
                           maxLength: 128
                           type: string
                         securityContact:
@@ -445,23 +450,24 @@ spec:
                 type: object
               token:
                 description: |-
-                  Token is the fencing token of the run that last changed the spec. Only runs write it; do not
-                  edit it.
+                  Token is the fencing token of the run (execution of an operation) that last changed the spec. Each acquisition of
+                  the lock gets a higher token, and writes with a lower token are rejected. Only runs write it; do not edit it.
                 format: int64
                 minimum: 0
                 type: integer
               upgrades:
                 description: |-
-                  Upgrades maps the names of the chain's upgrade plans to images. A waiting run, the watcher
-                  or the reconcile CronJob deploys the image when the chain halts for that plan.
+                  Upgrades maps the names of the chain's upgrade plans to images. When the chain halts for a plan, the image is
+                  deployed by an upgrade operation that waits for that halt, by Rollcall's watcher Deployment, or by the reconcile
+                  CronJob.
                 items:
                   description: UpgradeSpec is the image for one upgrade plan of the
                     chain.
                   properties:
                     haltHeight:
                       description: |-
-                        HaltHeight makes this an upgrade without a vote: Rollcall restarts the nodes with this
-                        halt-height, and deploys the image when they stop there. The image executes that block first.
+                        HaltHeight makes this an upgrade without a vote: Rollcall restarts the nodes with this halt-height, and deploys
+                        the image when they stop there. The block at that height is the first block that the new image executes.
                       format: int64
                       minimum: 1
                       type: integer
@@ -492,17 +498,17 @@ spec:
                 x-kubernetes-list-type: map
               validators:
                 description: |-
-                  Validators is the validator count for use in manifests. It takes effect when a manifest
-                  changes the value, not when an unchanged manifest is applied again. Runs also write their
-                  count here. A manifest may omit it.
+                  Validators is the validator count for use in manifests. It takes effect when a manifest changes the value, not
+                  when an unchanged manifest is applied again. Rollcall's operations also write their target count here. A manifest
+                  may omit it.
                 format: int32
                 maximum: 1000
                 minimum: 1
                 type: integer
               wanted:
                 description: |-
-                  Wanted is the desired validator count that is in effect. kubectl scale, autoscalers and runs
-                  set it. Omit it from manifests.
+                  Wanted is the desired validator count that is in effect. kubectl scale, autoscalers and Rollcall's operations set
+                  it. Omit it from manifests.
                 format: int32
                 maximum: 1000
                 minimum: 1
@@ -513,16 +519,17 @@ spec:
                 properties:
                   cosmovisor:
                     description: |-
-                      Cosmovisor specifies whether Cosmovisor switches the nodes' binary at an upgrade. If absent, it
-                      is detected by the node container's command and arguments. Set it if a script file starts Cosmovisor.
+                      Cosmovisor specifies whether Cosmovisor switches the nodes' binary at an upgrade. If the field is absent,
+                      Rollcall detects Cosmovisor from the node container's command and arguments. Set it if a script file starts
+                      Cosmovisor.
                     type: boolean
                   followers:
                     description: |-
-                      Followers lists the nodes without a validator: sentries, RPC nodes and seeds. Rollcall restarts,
+                      Followers lists the chain nodes that are not validators: sentries, RPC nodes and seeds. Rollcall restarts,
                       upgrades and resyncs them, and never stakes them.
                     items:
-                      description: 'FollowerSpec describes a node without a validator:
-                        a sentry, an RPC node or a seed.'
+                      description: 'FollowerSpec describes a chain node that is not
+                        a validator: a sentry, an RPC node or a seed.'
                       properties:
                         cluster:
                           description: Cluster is the member of spec.clusters that
@@ -543,8 +550,9 @@ spec:
                           minLength: 1
                           type: string
                         pod:
-                          description: Pod is the name of a pod that an operator recreates
-                            under the same name. Rollcall only restarts it.
+                          description: Pod is the name of a pod that a Kubernetes
+                            operator recreates under the same name. Rollcall only
+                            restarts it.
                           maxLength: 253
                           minLength: 1
                           type: string
@@ -597,8 +605,8 @@ spec:
                     x-kubernetes-list-type: map
                   names:
                     description: |-
-                      Names lists the current and future validators in the order in which they join. It requires
-                      {name} in statefulSet, or nodes.
+                      Names lists the current and future validators in the order in which they join. It requires that statefulSet
+                      contains {name}, or that the field nodes is set.
                     items:
                       maxLength: 63
                       pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
@@ -608,18 +616,19 @@ spec:
                     x-kubernetes-list-type: set
                   nodes:
                     description: |-
-                      Nodes specifies the workload, RPC endpoint and key of single validators that do not follow the
-                      name templates. If statefulSet has no {name}, a listed name without an entry is also the name of
-                      its StatefulSet.
+                      Nodes specifies the workload, RPC endpoint and key of individual validators that do not follow the name
+                      templates. If statefulSet has no {name}, a validator that is in names but not in this list runs in the
+                      StatefulSet with the validator's name.
                     items:
                       description: |-
-                        NodeSpec replaces the network's name templates for one validator. Omitted fields follow the
-                        templates.
+                        NodeSpec specifies the workload, RPC endpoint and key of one chain node. For an omitted field, the network's name
+                        templates apply, such as spec.chain.rpc and spec.keys.secret.
                       properties:
                         cluster:
                           description: |-
-                            Cluster is the member of spec.clusters that runs the node; spec.clusters.default if absent. Once
-                            status.roster has a validator's cluster, only kubectl rollcall handover --to changes it.
+                            Cluster is the member of spec.clusters that runs the node; spec.clusters.default if absent. Once status.roster
+                            records a validator's cluster, editing this field does not move the validator; use kubectl rollcall handover
+                            --to.
                           maxLength: 253
                           minLength: 1
                           type: string
@@ -636,21 +645,22 @@ spec:
                           type: string
                         name:
                           description: |-
-                            Name of the validator: an entry of spec.workload.names, or the name of a pod of the shared
-                            StatefulSet. With signsFor it is any other name.
+                            Name of the validator: an entry of spec.workload.names, or the name of a pod of the shared StatefulSet. An entry
+                            with signsFor describes an additional chain node, and needs a name that no validator has.
                           maxLength: 63
                           minLength: 1
                           type: string
                         pod:
-                          description: Pod is the name of a pod that an operator recreates
-                            under the same name. Rollcall only restarts it.
+                          description: Pod is the name of a pod that a Kubernetes
+                            operator recreates under the same name. Rollcall only
+                            restarts it.
                           maxLength: 253
                           minLength: 1
                           type: string
                         podPort:
                           description: |-
-                            PodPort is the RPC port of the pod, if it differs from the port in the URL. The plugin reaches
-                            the pod on it, through the API server.
+                            PodPort is the RPC port of the pod, if it differs from the port in the URL. The kubectl plugin connects to this
+                            port through the API server.
                           format: int32
                           maximum: 65535
                           minimum: 1
@@ -687,15 +697,15 @@ spec:
                           type: string
                         signsFor:
                           description: |-
-                            SignsFor makes this entry a further node of the named validator, behind the same remote signer.
-                            No node of that validator may hold the private key.
+                            SignsFor makes this entry an additional, redundant chain node of the named validator. All of that validator's
+                            nodes use the same remote signer. No node of that validator may hold the private key.
                           maxLength: 63
                           minLength: 1
                           type: string
                         statefulSet:
                           description: |-
-                            StatefulSet is the name of the validator's own StatefulSet. It has one pod, unless further
-                            entries describe the others.
+                            StatefulSet is the name of the validator's own StatefulSet. The StatefulSet must have one pod, unless other
+                            entries of spec.workload.nodes describe its other pods.
                           maxLength: 253
                           minLength: 1
                           type: string
@@ -733,9 +743,9 @@ spec:
                     type: string
                   template:
                     description: |-
-                      Template is the name of a StatefulSet that Rollcall copies for each validator that has none.
-                      If it is set, Rollcall starts and stops the validators' pods. Otherwise another tool does,
-                      such as Helm or an operator.
+                      Template is the name of a StatefulSet that Rollcall copies for each validator that has none. If it is set,
+                      Rollcall starts and stops the validators' pods. Otherwise another tool does, such as Helm or a Kubernetes
+                      operator.
                     maxLength: 253
                     type: string
                 type: object
@@ -785,11 +795,14 @@ spec:
             description: ValidatorNetworkStatus is the observed state of a network.
             properties:
               attempts:
-                description: Attempts count the runs that have failed or have not
-                  helped, newest first. Reconcile decides by them when to retry.
+                description: |-
+                  Attempts count the runs that have failed, or have succeeded without fixing the problem, newest first. Reconcile
+                  uses them to decide when to retry.
                 items:
-                  description: Attempt counts the runs of an operation that began
-                    with the same inputs, and have not removed the need for it.
+                  description: |-
+                    Attempt counts the runs (executions) of one operation that have failed, or that have succeeded without fixing the
+                    problem. Only runs with the same inputs are counted together. Reconcile, Rollcall's automatic repair, uses the count
+                    to decide when to try again.
                   properties:
                     count:
                       description: Count is the number of runs that have ended.
@@ -800,8 +813,9 @@ spec:
                       format: date-time
                       type: string
                     inputs:
-                      description: Inputs is a digest of the spec and of the observed
-                        state. It is absent until reconcile repeats the operation.
+                      description: |-
+                        Inputs is a digest of the spec and of the observed state. It is absent until reconcile has started the operation
+                        as a repair.
                       maxLength: 64
                       type: string
                     message:
@@ -809,8 +823,8 @@ spec:
                       maxLength: 1024
                       type: string
                     operation:
-                      description: Operation is the type of the runs, for example
-                        scale-up.
+                      description: Operation is the operation that the runs have performed,
+                        for example scale-up.
                       maxLength: 64
                       type: string
                     reason:
@@ -819,8 +833,9 @@ spec:
                       maxLength: 64
                       type: string
                     waited:
-                      description: Waited is true if the last run has timed out, or
-                        has held the lock for 30 seconds.
+                      description: |-
+                        Waited is true if the last run was slow: it timed out, or it lasted at least 30 seconds and did not end with a
+                        transient error. Reconcile retries slow runs less often, because they block other operations.
                       type: boolean
                   required:
                   - operation
@@ -829,8 +844,9 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               block:
-                description: Block is a block shortly below that height. A chain without
-                  it was reset or rolled back.
+                description: |-
+                  Block is a block shortly below status.height. If the chain no longer has this block, the chain was reset or
+                  rolled back.
                 properties:
                   height:
                     description: Height of the block.
@@ -936,15 +952,16 @@ spec:
                       maxLength: 63
                       type: string
                     transition:
-                      description: Transition is the restart, upgrade or resync that
-                        is in progress for the node.
+                      description: Transition is the restart, upgrade or resync (replacement
+                        of the chain data) that is in progress for the node.
                       properties:
                         before:
                           description: Before describes the node before the change.
                           properties:
                             blockHash:
-                              description: BlockHash is the hash of that block. Only
-                                a chain that has this block can prove the change.
+                              description: |-
+                                BlockHash is the hash of that block. The change counts as successful only on a chain that has this block, and not
+                                on a chain that was reset meanwhile.
                               maxLength: 128
                               type: string
                             blockHeight:
@@ -954,8 +971,8 @@ spec:
                               type: integer
                             dataHeight:
                               description: |-
-                                DataHeight is a height that the node's data had reached. A node that starts well below it has
-                                lost its data. It is absent if it is unknown, or if the loss has been reported.
+                                DataHeight is a height that the node's data had reached. A node that starts well below it has lost its data. The
+                                field is absent if the height is unknown, or if Rollcall has already reported such a loss.
                               format: int64
                               type: integer
                             image:
@@ -975,8 +992,9 @@ spec:
                           type: object
                         dependents:
                           description: |-
-                            Dependents are the validators that reach the chain only through the follower that is restarted.
-                            They must sign again, and JailHeight is the earliest of theirs.
+                            Dependents is set if the restarted node is not a validator but, for example, a sentry. It lists the validators
+                            that reach the chain only through that node. They must sign again after the restart, and JailHeight is the
+                            earliest height at which any of them would be jailed.
                           items:
                             maxLength: 63
                             type: string
@@ -1025,9 +1043,9 @@ spec:
                           type: string
                         minSigningHeight:
                           description: |-
-                            MinSigningHeight is the height above which the new signer of a handover may sign. It is
-                            absent until the previous signer is proven to have stopped. In a resync it is the height to
-                            which the signing state is raised.
+                            MinSigningHeight is the height above which the new signer of a handover may sign. It is absent until the previous
+                            signer is proven to have stopped. In a resync it is the height to which the last signed height in
+                            priv_validator_state.json is raised.
                           format: int64
                           type: integer
                         noRollback:
@@ -1051,32 +1069,33 @@ spec:
                           description: Resync is the request of a Resync transition.
                           properties:
                             conclusion:
-                              description: Conclusion is Revert once the run returns
-                                to the previous data, and Discard while a Job deletes
-                                it.
+                              description: |-
+                                Conclusion is what happens to the previous data at the end. It is Revert once Rollcall has begun to restore the
+                                previous data, and Discard while a Job deletes the previous data.
                               enum:
                               - Revert
                               - Discard
                               type: string
                             deleteFirst:
                               description: |-
-                                DeleteFirst is true when the previous data may be deleted before the new data works, if the
-                                volume cannot hold both.
+                                DeleteFirst is true if the user permits deleting the previous data before the new data is known to work. That is
+                                done only if the volume is too small for both.
                               type: boolean
                             from:
-                              description: From is the validator whose data is copied
-                                on a halted chain. Snapshot then has its address.
+                              description: |-
+                                From names another validator whose data is copied, which is done on a halted chain. Snapshot is then the address
+                                from which that validator's data is downloaded.
                               maxLength: 253
                               type: string
                             home:
                               description: |-
-                                Home is the home directory of a node that does not run rollcall-node. A Job then replaces the
-                                data while the pod is stopped.
+                                Home is the home directory of a node that does not run rollcall-node, Rollcall's wrapper around the chain's
+                                binary. A Job then replaces the data while the pod is stopped.
                               maxLength: 512
                               type: string
                             id:
-                              description: ID identifies the request. A volume carries
-                                out each ID once.
+                              description: ID identifies the request. The data on
+                                a volume is replaced at most once for each ID.
                               maxLength: 64
                               type: string
                             keepOld:
@@ -1084,8 +1103,9 @@ spec:
                                 stays on the volume after the new data works.
                               type: boolean
                             kubernetesNode:
-                              description: KubernetesNode has the hostPath with the
-                                data. It is set unless the pod template names it.
+                              description: |-
+                                KubernetesNode is the Kubernetes node on which that Job must run, because the data is in a hostPath volume there.
+                                It is empty if the pod template already selects a single Kubernetes node.
                               maxLength: 253
                               type: string
                             replaced:
@@ -1117,8 +1137,9 @@ spec:
                           - id
                           type: object
                         side:
-                          description: Side is "in" or "out" for a handover between
-                            two networks.
+                          description: |-
+                            Side is set if a handover moves the key between two networks: "in" in the network that receives the key, and
+                            "out" in the network that gives it up.
                           enum:
                           - in
                           - out
@@ -1145,7 +1166,7 @@ spec:
                           type: string
                         trialSeconds:
                           description: TrialSeconds is how long the new pod must stay
-                            ready before the restart is proven.
+                            ready before the restart counts as successful.
                           format: int32
                           type: integer
                       required:
@@ -1171,22 +1192,23 @@ spec:
                       description: Failure classifies the failure that Message describes.
                       properties:
                         awaited:
-                          description: Awaited is the goal of the wait that has timed
-                            out.
+                          description: Awaited describes what the operation was waiting
+                            for when it timed out.
                           type: string
                         reason:
                           description: Reason is the name of the exit code, such as
                             TimedOut.
                           type: string
                         token:
-                          description: Token is the fencing token of the run that
-                            has failed. The failure is void if the operation has another
-                            token.
+                          description: |-
+                            Token is the fencing token of the failed run, which identifies that run's acquisition of the lock. If it differs
+                            from the operation's token, this failure belongs to an earlier attempt and must be ignored.
                           format: int64
                           type: integer
                         validators:
                           description: Validators are the first 32 validators that
-                            did not sign, or whose transitions have stalled.
+                            did not sign, or whose restart or similar change cannot
+                            continue.
                           items:
                             type: string
                           maxItems: 32
@@ -1237,8 +1259,9 @@ spec:
                           type: string
                         cluster:
                           description: |-
-                            Cluster is the member cluster that contains the object. It is empty for a single cluster. A
-                            lock that spans several clusters needs it to check whether the run still exists.
+                            Cluster is the Kubernetes cluster that contains the object, if the network spans several (its member clusters).
+                            It is empty for a single cluster. A lock that spans several clusters needs it to check whether the run still
+                            exists.
                           maxLength: 253
                           type: string
                         kind:
@@ -1311,22 +1334,22 @@ spec:
                     description: Failure classifies the failure that Message describes.
                     properties:
                       awaited:
-                        description: Awaited is the goal of the wait that has timed
-                          out.
+                        description: Awaited describes what the operation was waiting
+                          for when it timed out.
                         type: string
                       reason:
                         description: Reason is the name of the exit code, such as
                           TimedOut.
                         type: string
                       token:
-                        description: Token is the fencing token of the run that has
-                          failed. The failure is void if the operation has another
-                          token.
+                        description: |-
+                          Token is the fencing token of the failed run, which identifies that run's acquisition of the lock. If it differs
+                          from the operation's token, this failure belongs to an earlier attempt and must be ignored.
                         format: int64
                         type: integer
                       validators:
                         description: Validators are the first 32 validators that did
-                          not sign, or whose transitions have stalled.
+                          not sign, or whose restart or similar change cannot continue.
                         items:
                           type: string
                         maxItems: 32
@@ -1377,8 +1400,9 @@ spec:
                         type: string
                       cluster:
                         description: |-
-                          Cluster is the member cluster that contains the object. It is empty for a single cluster. A
-                          lock that spans several clusters needs it to check whether the run still exists.
+                          Cluster is the Kubernetes cluster that contains the object, if the network spans several (its member clusters).
+                          It is empty for a single cluster. A lock that spans several clusters needs it to check whether the run still
+                          exists.
                         maxLength: 253
                         type: string
                       kind:
@@ -1442,12 +1466,12 @@ spec:
                 type: string
               manifests:
                 description: |-
-                  Manifests lists the counts that manifest tools have applied, newest first. A count that a
-                  manifest only repeats does not change the desired count. The list includes the counts that
-                  Rollcall wrote, because a manifest may since have been updated to match.
+                  Manifests lists the counts that manifest tools have applied, newest first. Rollcall uses the list to recognize a
+                  manifest that is applied again with an unchanged count, which does not change the desired count. The list also
+                  includes the counts that Rollcall itself wrote, because a user may have copied such a count into a manifest.
                 items:
-                  description: ManifestNumbers is the validator count that a manifest
-                    tool last applied.
+                  description: ManifestNumbers is the validator count that a tool
+                    such as kubectl apply, Helm or Flux last applied from a manifest.
                   properties:
                     by:
                       description: 'By identifies the tool: its field manager, or
@@ -1473,8 +1497,8 @@ spec:
                 x-kubernetes-list-type: atomic
               members:
                 description: |-
-                  Members are the validators of the last accepted plan, by name. A higher count adds the
-                  next candidates, and a lower count removes the last members.
+                  Members are the validators of the last accepted plan, by name. Raising the count adds the validators that are
+                  next in line to join. Lowering it removes validators from the end of this list.
                 items:
                   maxLength: 63
                   type: string
@@ -1490,21 +1514,24 @@ spec:
                 additionalProperties:
                   type: string
                 description: |-
-                  ProvenRevisions has, for each node's name, the StatefulSet revision with which it last signed, or
-                  synced if it is outside the consensus set.
+                  ProvenRevisions maps each chain node's name to the last StatefulSet revision that is known to work for it: the
+                  node has signed blocks with that revision or, if it is outside the consensus set, has synced with it.
                 maxProperties: 4000
                 type: object
                 x-kubernetes-map-type: atomic
               remedies:
-                description: Remedies are the commands and edits in the messages of
-                  the conditions and of the stalled transitions.
+                description: |-
+                  Remedies are the commands and edits in the messages of the conditions and of the stalled transitions (unfinished
+                  changes of a chain node that need a user's action).
                 items:
-                  description: Remedy is a command or an edit that the message of
-                    a condition advises. The message states when it applies.
+                  description: |-
+                    Remedy is a command or an edit that a condition's message suggests, in structured form for scripts. Read the message
+                    before running it, because the message states in which case the remedy applies.
                   properties:
                     args:
-                      description: Args are the arguments of any other command, quoted
-                        for a shell. For Task, it is the phrase in the message.
+                      description: |-
+                        Args are the arguments of a command that is not an operation, quoted for a shell. For the type Task, it is the
+                        text with which the message describes the task.
                       type: string
                     command:
                       description: Command is the command for a shell, with the namespace
@@ -1515,20 +1542,21 @@ spec:
                         Stalled.
                       type: string
                     context:
-                      description: Context is the member cluster, if the message names
-                        it.
+                      description: Context is the kubeconfig context of the cluster
+                        in which to run the command, if the message names it.
                       type: string
                     external:
                       description: External is true if the command is for another
-                        network, or for none.
+                        network, or for no particular network.
                       type: boolean
                     managedBy:
-                      description: ManagedBy is Flux or Argo CD if the edit belongs
-                        in Git.
+                      description: ManagedBy is Flux or Argo CD if that tool manages
+                        the object. Make the edit in Git then.
                       type: string
                     name:
-                      description: Name is the command of the plugin, such as roll,
-                        or the task. For Repeat, it is the phrase in the message.
+                      description: |-
+                        Name is the kubectl rollcall subcommand, such as roll, or the name of the task. For the type Repeat, it is the
+                        text with which the message asks for the repetition.
                       type: string
                     namespace:
                       description: Namespace is the namespace, if the message names
@@ -1550,9 +1578,10 @@ spec:
                         for the message of a stalled transition.
                       type: string
                     type:
-                      description: Type is Operation or Plugin for a command of the
-                        plugin, Kubectl, Edit, Task, or Repeat for the command that
-                        has failed.
+                      description: |-
+                        Type is the kind of remedy: Operation (a kubectl rollcall command that runs an operation), Plugin (any other
+                        kubectl rollcall command), Kubectl (a plain kubectl command), Edit (a change of an object), Task (a manual task),
+                        or Repeat (run the failed command again).
                       type: string
                     values:
                       additionalProperties:
@@ -1592,11 +1621,11 @@ spec:
                   properties:
                     irreversible:
                       description: Irreversible is true once the change was requested
-                        with --no-rollback. No later run rolls it back.
+                        with --no-rollback. No later operation rolls it back.
                       type: boolean
                     revisions:
-                      description: Revisions has the change's revision in each StatefulSet,
-                        sorted.
+                      description: Revisions are the names of the StatefulSet revisions
+                        that contain the change, one for each StatefulSet, sorted.
                       items:
                         maxLength: 253
                         type: string
@@ -1604,8 +1633,8 @@ spec:
                       type: array
                       x-kubernetes-list-type: atomic
                     state:
-                      description: State of the change. Reconcile does not roll out
-                        a change that has failed.
+                      description: State of the change. Rollcall's automatic repair
+                        does not roll out a change that has failed.
                       enum:
                       - Accepted
                       - Proven
@@ -1620,8 +1649,8 @@ spec:
                 x-kubernetes-list-type: atomic
               roster:
                 description: |-
-                  Roster lists the managed validators by ordinal. The list is atomic, because tracking the
-                  manager of each field would increase its size by half.
+                  Roster lists the managed validators by ordinal. The list is atomic, because managedFields would otherwise track
+                  each field of each entry, which would increase the size by half.
                 items:
                   description: RosterEntry is the observed state of one managed validator.
                   properties:
@@ -1630,13 +1659,15 @@ spec:
                       maxLength: 128
                       type: string
                     cluster:
-                      description: Cluster is the member cluster that runs the validator.
-                        It takes precedence over the spec.
+                      description: |-
+                        Cluster is the member cluster that runs the validator. If the spec names another cluster, Rollcall uses this
+                        value.
                       maxLength: 253
                       type: string
                     furtherNodes:
-                      description: FurtherNodes lists the validator's further nodes
-                        that have a transition in progress.
+                      description: |-
+                        FurtherNodes lists the validator's additional chain nodes (see signsFor in spec.workload.nodes) for which a
+                        restart or a similar change is in progress.
                       items:
                         description: FurtherNodeStatus is the state of an entry of
                           spec.workload.nodes with signsFor.
@@ -1647,16 +1678,17 @@ spec:
                             type: string
                           transition:
                             description: Transition is the restart, upgrade or resync
-                              that is in progress for the node.
+                              (replacement of the chain data) that is in progress
+                              for the node.
                             properties:
                               before:
                                 description: Before describes the node before the
                                   change.
                                 properties:
                                   blockHash:
-                                    description: BlockHash is the hash of that block.
-                                      Only a chain that has this block can prove the
-                                      change.
+                                    description: |-
+                                      BlockHash is the hash of that block. The change counts as successful only on a chain that has this block, and not
+                                      on a chain that was reset meanwhile.
                                     maxLength: 128
                                     type: string
                                   blockHeight:
@@ -1666,8 +1698,8 @@ spec:
                                     type: integer
                                   dataHeight:
                                     description: |-
-                                      DataHeight is a height that the node's data had reached. A node that starts well below it has
-                                      lost its data. It is absent if it is unknown, or if the loss has been reported.
+                                      DataHeight is a height that the node's data had reached. A node that starts well below it has lost its data. The
+                                      field is absent if the height is unknown, or if Rollcall has already reported such a loss.
                                     format: int64
                                     type: integer
                                   image:
@@ -1687,8 +1719,9 @@ spec:
                                 type: object
                               dependents:
                                 description: |-
-                                  Dependents are the validators that reach the chain only through the follower that is restarted.
-                                  They must sign again, and JailHeight is the earliest of theirs.
+                                  Dependents is set if the restarted node is not a validator but, for example, a sentry. It lists the validators
+                                  that reach the chain only through that node. They must sign again after the restart, and JailHeight is the
+                                  earliest height at which any of them would be jailed.
                                 items:
                                   maxLength: 63
                                   type: string
@@ -1738,9 +1771,9 @@ spec:
                                 type: string
                               minSigningHeight:
                                 description: |-
-                                  MinSigningHeight is the height above which the new signer of a handover may sign. It is
-                                  absent until the previous signer is proven to have stopped. In a resync it is the height to
-                                  which the signing state is raised.
+                                  MinSigningHeight is the height above which the new signer of a handover may sign. It is absent until the previous
+                                  signer is proven to have stopped. In a resync it is the height to which the last signed height in
+                                  priv_validator_state.json is raised.
                                 format: int64
                                 type: integer
                               noRollback:
@@ -1765,33 +1798,34 @@ spec:
                                 description: Resync is the request of a Resync transition.
                                 properties:
                                   conclusion:
-                                    description: Conclusion is Revert once the run
-                                      returns to the previous data, and Discard while
-                                      a Job deletes it.
+                                    description: |-
+                                      Conclusion is what happens to the previous data at the end. It is Revert once Rollcall has begun to restore the
+                                      previous data, and Discard while a Job deletes the previous data.
                                     enum:
                                     - Revert
                                     - Discard
                                     type: string
                                   deleteFirst:
                                     description: |-
-                                      DeleteFirst is true when the previous data may be deleted before the new data works, if the
-                                      volume cannot hold both.
+                                      DeleteFirst is true if the user permits deleting the previous data before the new data is known to work. That is
+                                      done only if the volume is too small for both.
                                     type: boolean
                                   from:
-                                    description: From is the validator whose data
-                                      is copied on a halted chain. Snapshot then has
-                                      its address.
+                                    description: |-
+                                      From names another validator whose data is copied, which is done on a halted chain. Snapshot is then the address
+                                      from which that validator's data is downloaded.
                                     maxLength: 253
                                     type: string
                                   home:
                                     description: |-
-                                      Home is the home directory of a node that does not run rollcall-node. A Job then replaces the
-                                      data while the pod is stopped.
+                                      Home is the home directory of a node that does not run rollcall-node, Rollcall's wrapper around the chain's
+                                      binary. A Job then replaces the data while the pod is stopped.
                                     maxLength: 512
                                     type: string
                                   id:
-                                    description: ID identifies the request. A volume
-                                      carries out each ID once.
+                                    description: ID identifies the request. The data
+                                      on a volume is replaced at most once for each
+                                      ID.
                                     maxLength: 64
                                     type: string
                                   keepOld:
@@ -1800,9 +1834,9 @@ spec:
                                       works.
                                     type: boolean
                                   kubernetesNode:
-                                    description: KubernetesNode has the hostPath with
-                                      the data. It is set unless the pod template
-                                      names it.
+                                    description: |-
+                                      KubernetesNode is the Kubernetes node on which that Job must run, because the data is in a hostPath volume there.
+                                      It is empty if the pod template already selects a single Kubernetes node.
                                     maxLength: 253
                                     type: string
                                   replaced:
@@ -1834,8 +1868,9 @@ spec:
                                 - id
                                 type: object
                               side:
-                                description: Side is "in" or "out" for a handover
-                                  between two networks.
+                                description: |-
+                                  Side is set if a handover moves the key between two networks: "in" in the network that receives the key, and
+                                  "out" in the network that gives it up.
                                 enum:
                                 - in
                                 - out
@@ -1862,7 +1897,7 @@ spec:
                                 type: string
                               trialSeconds:
                                 description: TrialSeconds is how long the new pod
-                                  must stay ready before the restart is proven.
+                                  must stay ready before the restart counts as successful.
                                 format: int32
                                 type: integer
                             required:
@@ -1886,15 +1921,16 @@ spec:
                           type: string
                         expires:
                           description: |-
-                            Expires is true if until is the transaction's timeout height. Otherwise the transaction stays
-                            valid until its sequence is used.
+                            Expires is true if the field until is also the transaction's timeout height, after which the chain rejects it.
+                            Otherwise the transaction stays valid until its sequence is used.
                           type: boolean
                         hash:
                           description: Hash of the signed transaction.
                           maxLength: 128
                           type: string
                         height:
-                          description: Height up to which no block holds the transaction.
+                          description: Height up to which the transaction is known
+                            to be in no block. Only later blocks can include it.
                           format: int64
                           type: integer
                         kind:
@@ -1930,8 +1966,9 @@ spec:
                       type: integer
                     keyMismatch:
                       description: |-
-                        KeyMismatch is set while the validator's Secret does not hold its key. It is the consensus address
-                        of the other key, PublicOnly if the private key is missing, or Unusable.
+                        KeyMismatch is set while the validator's Secret does not hold the validator's consensus key. The value is the
+                        consensus address of the key that the Secret holds instead, PublicOnly if the private key is missing, or
+                        Unusable.
                       maxLength: 128
                       type: string
                     leftHeight:
@@ -1982,8 +2019,9 @@ spec:
                           maxLength: 8192
                           type: string
                         key:
-                          description: Key is the consensus address that the validator's
-                            Secret must hold.
+                          description: |-
+                            Key is the address of the consensus key that the validator's Secret must hold when the signed transaction is
+                            submitted.
                           maxLength: 128
                           type: string
                         kind:
@@ -1998,8 +2036,8 @@ spec:
                           - vote
                           type: string
                         names:
-                          description: Names are the validators that this operation
-                            names.
+                          description: Names are the validator names that were given
+                            as arguments to that operation.
                           items:
                             maxLength: 63
                             type: string
@@ -2020,8 +2058,8 @@ spec:
                           maxLength: 20
                           type: string
                         submittedBy:
-                          description: SubmittedBy is the UID of the last run that
-                            accepted a signature for the transaction.
+                          description: SubmittedBy is the UID of the last run (execution
+                            of an operation) that accepted a signature for the transaction.
                           maxLength: 253
                           type: string
                         validators:
@@ -2074,8 +2112,9 @@ spec:
                           description: Before describes the node before the change.
                           properties:
                             blockHash:
-                              description: BlockHash is the hash of that block. Only
-                                a chain that has this block can prove the change.
+                              description: |-
+                                BlockHash is the hash of that block. The change counts as successful only on a chain that has this block, and not
+                                on a chain that was reset meanwhile.
                               maxLength: 128
                               type: string
                             blockHeight:
@@ -2085,8 +2124,8 @@ spec:
                               type: integer
                             dataHeight:
                               description: |-
-                                DataHeight is a height that the node's data had reached. A node that starts well below it has
-                                lost its data. It is absent if it is unknown, or if the loss has been reported.
+                                DataHeight is a height that the node's data had reached. A node that starts well below it has lost its data. The
+                                field is absent if the height is unknown, or if Rollcall has already reported such a loss.
                               format: int64
                               type: integer
                             image:
@@ -2106,8 +2145,9 @@ spec:
                           type: object
                         dependents:
                           description: |-
-                            Dependents are the validators that reach the chain only through the follower that is restarted.
-                            They must sign again, and JailHeight is the earliest of theirs.
+                            Dependents is set if the restarted node is not a validator but, for example, a sentry. It lists the validators
+                            that reach the chain only through that node. They must sign again after the restart, and JailHeight is the
+                            earliest height at which any of them would be jailed.
                           items:
                             maxLength: 63
                             type: string
@@ -2156,9 +2196,9 @@ spec:
                           type: string
                         minSigningHeight:
                           description: |-
-                            MinSigningHeight is the height above which the new signer of a handover may sign. It is
-                            absent until the previous signer is proven to have stopped. In a resync it is the height to
-                            which the signing state is raised.
+                            MinSigningHeight is the height above which the new signer of a handover may sign. It is absent until the previous
+                            signer is proven to have stopped. In a resync it is the height to which the last signed height in
+                            priv_validator_state.json is raised.
                           format: int64
                           type: integer
                         noRollback:
@@ -2182,32 +2222,33 @@ spec:
                           description: Resync is the request of a Resync transition.
                           properties:
                             conclusion:
-                              description: Conclusion is Revert once the run returns
-                                to the previous data, and Discard while a Job deletes
-                                it.
+                              description: |-
+                                Conclusion is what happens to the previous data at the end. It is Revert once Rollcall has begun to restore the
+                                previous data, and Discard while a Job deletes the previous data.
                               enum:
                               - Revert
                               - Discard
                               type: string
                             deleteFirst:
                               description: |-
-                                DeleteFirst is true when the previous data may be deleted before the new data works, if the
-                                volume cannot hold both.
+                                DeleteFirst is true if the user permits deleting the previous data before the new data is known to work. That is
+                                done only if the volume is too small for both.
                               type: boolean
                             from:
-                              description: From is the validator whose data is copied
-                                on a halted chain. Snapshot then has its address.
+                              description: |-
+                                From names another validator whose data is copied, which is done on a halted chain. Snapshot is then the address
+                                from which that validator's data is downloaded.
                               maxLength: 253
                               type: string
                             home:
                               description: |-
-                                Home is the home directory of a node that does not run rollcall-node. A Job then replaces the
-                                data while the pod is stopped.
+                                Home is the home directory of a node that does not run rollcall-node, Rollcall's wrapper around the chain's
+                                binary. A Job then replaces the data while the pod is stopped.
                               maxLength: 512
                               type: string
                             id:
-                              description: ID identifies the request. A volume carries
-                                out each ID once.
+                              description: ID identifies the request. The data on
+                                a volume is replaced at most once for each ID.
                               maxLength: 64
                               type: string
                             keepOld:
@@ -2215,8 +2256,9 @@ spec:
                                 stays on the volume after the new data works.
                               type: boolean
                             kubernetesNode:
-                              description: KubernetesNode has the hostPath with the
-                                data. It is set unless the pod template names it.
+                              description: |-
+                                KubernetesNode is the Kubernetes node on which that Job must run, because the data is in a hostPath volume there.
+                                It is empty if the pod template already selects a single Kubernetes node.
                               maxLength: 253
                               type: string
                             replaced:
@@ -2248,8 +2290,9 @@ spec:
                           - id
                           type: object
                         side:
-                          description: Side is "in" or "out" for a handover between
-                            two networks.
+                          description: |-
+                            Side is set if a handover moves the key between two networks: "in" in the network that receives the key, and
+                            "out" in the network that gives it up.
                           enum:
                           - in
                           - out
@@ -2276,7 +2319,7 @@ spec:
                           type: string
                         trialSeconds:
                           description: TrialSeconds is how long the new pod must stay
-                            ready before the restart is proven.
+                            ready before the restart counts as successful.
                           format: int32
                           type: integer
                       required:
@@ -2284,8 +2327,8 @@ spec:
                       type: object
                     tx:
                       description: |-
-                        Tx is the hash of the last transaction that Rollcall submitted for the validator. It is
-                        cleared once its effect is verified, and remains in the Events.
+                        Tx is the hash of the last transaction that Rollcall submitted for the validator. The field is cleared once the
+                        transaction's effect is verified. The Events still show the hash.
                       maxLength: 128
                       type: string
                   required:
@@ -2308,13 +2351,15 @@ spec:
                 description: Storage records whether the chain data has survived restarts,
                   newest first.
                 items:
-                  description: StorageStatus is what restarts have shown about the
-                    chain data of pods with the same mounts.
+                  description: |-
+                    StorageStatus records whether earlier restarts have kept or lost the chain data. Pods with the same mounts share one
+                    record, because a restart is expected to affect their data in the same way.
                   properties:
                     keptSince:
                       description: |-
-                        KeptSince is the creation time of a pod that has started with its predecessor's data. After a loss, this
-                        evidence does not apply to older pods.
+                        KeptSince is the creation time of a pod that has started with the data of the pod that it replaced, which shows
+                        that a restart keeps the data. If lostBy is also set, pods that were created before this time can still lose
+                        their data.
                       format: date-time
                       type: string
                     layout:
@@ -2323,8 +2368,8 @@ spec:
                       maxLength: 64
                       type: string
                     lostBy:
-                      description: LostBy is the last node that has lost its data
-                        in a restart.
+                      description: LostBy is the name of the last chain node that
+                        has lost its data in a restart.
                       maxLength: 63
                       type: string
                   required:
@@ -2335,8 +2380,9 @@ spec:
                 x-kubernetes-list-type: atomic
               supersededRevisions:
                 description: |-
-                  SupersededRevisions are the StatefulSet revisions that a validator has left in a roll without rollback,
-                  newest first. They may not open migrated data, so an upgrade or a recovery prefers any other running revision.
+                  SupersededRevisions are the StatefulSet revisions that a roll with --no-rollback has replaced, newest first. The
+                  newer revision may have migrated the data to a format that these revisions cannot open, so an upgrade or a
+                  recovery prefers any other running revision.
                 items:
                   maxLength: 253
                   type: string
@@ -2364,15 +2410,16 @@ spec:
                       type: string
                     expires:
                       description: |-
-                        Expires is true if until is the transaction's timeout height. Otherwise the transaction stays
-                        valid until its sequence is used.
+                        Expires is true if the field until is also the transaction's timeout height, after which the chain rejects it.
+                        Otherwise the transaction stays valid until its sequence is used.
                       type: boolean
                     hash:
                       description: Hash of the signed transaction.
                       maxLength: 128
                       type: string
                     height:
-                      description: Height up to which no block holds the transaction.
+                      description: Height up to which the transaction is known to
+                        be in no block. Only later blocks can include it.
                       format: int64
                       type: integer
                     kind:
@@ -2405,8 +2452,9 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               triedImages:
-                description: TriedImages are the images of future entries of spec.upgrades
-                  that a Kubernetes node has pulled and tried.
+                description: |-
+                  TriedImages are the images of pending upgrades in spec.upgrades that Rollcall has already tested, by starting a
+                  pod with the image.
                 items:
                   type: string
                 maxItems: 64
@@ -2425,8 +2473,9 @@ spec:
                         chain must also report it as applied, unless Skipped is true.
                       type: boolean
                     deferred:
-                      description: Deferred names the nodes whose member cluster has
-                        not responded since the upgrade started.
+                      description: |-
+                        Deferred names the nodes that are not upgraded yet, because their Kubernetes cluster has not responded since the
+                        upgrade started.
                       items:
                         maxLength: 63
                         type: string
@@ -2447,8 +2496,8 @@ spec:
                       maxLength: 253
                       type: string
                     previousImages:
-                      description: PreviousImages ran before Height, and cannot run
-                        above it.
+                      description: PreviousImages are the images that ran before Height.
+                        They cannot execute later blocks.
                       items:
                         maxLength: 512
                         type: string
@@ -2465,8 +2514,8 @@ spec:
                       type: array
                       x-kubernetes-list-type: atomic
                     skipped:
-                      description: Skipped is true if the chain has continued its
-                        history without applying the plan.
+                      description: Skipped is true if the chain has continued past
+                        Height without applying the plan.
                       type: boolean
                     unvoted:
                       description: Unvoted is true for an upgrade at a halt height,
@@ -2485,8 +2534,9 @@ spec:
                 format: int32
                 type: integer
               wanted:
-                description: Wanted is the desired validator count of the last accepted
-                  plan.
+                description: |-
+                  Wanted is the desired validator count of the last accepted plan. Each operation makes a plan before it changes
+                  anything, and the plan is accepted if it passes the safety checks.
                 format: int32
                 type: integer
             type: object

@@ -82,9 +82,9 @@ spec:
                 type: string
               foundingGeneration:
                 description: |-
-                  FoundingGeneration is the generation of a newer member list whose first acquisition has
-                  started but is not known to be complete. Runs with an older list are refused, and the new list
-                  is not yet in effect.
+                  FoundingGeneration is set while the list of member clusters is being changed. It is the generation of the new
+                  list, which takes effect once a run has acquired the lock with that list. Until that acquisition is known to be
+                  complete, the new list is not in effect, and runs with an older list are already refused.
                 format: int64
                 minimum: 0
                 type: integer
@@ -126,8 +126,9 @@ spec:
                         type: string
                       cluster:
                         description: |-
-                          Cluster is the member cluster that contains the object. It is empty for a single cluster. A
-                          lock that spans several clusters needs it to check whether the run still exists.
+                          Cluster is the Kubernetes cluster that contains the object, if the network spans several (its member clusters).
+                          It is empty for a single cluster. A lock that spans several clusters needs it to check whether the run still
+                          exists.
                         maxLength: 253
                         type: string
                       kind:
@@ -187,8 +188,9 @@ spec:
                 format: date-time
                 type: string
               token:
-                description: Token is the fencing token. It increases with every acquisition
-                  and is never reset.
+                description: |-
+                  Token is the fencing token. It increases with every acquisition and is never reset. The holder includes it in its
+                  writes, so that the API server can reject the writes of an earlier holder.
                 format: int64
                 minimum: 0
                 type: integer
@@ -229,8 +231,8 @@ spec:
                       format: date-time
                       type: string
                     by:
-                      description: By identifies the user or run that took over or
-                        force-unlocked the lock, and the reason.
+                      description: By names the user or run that took over or force-unlocked
+                        the lock, and states why.
                       maxLength: 1400
                       type: string
                     endedAt:
@@ -275,8 +277,9 @@ spec:
                           type: string
                         cluster:
                           description: |-
-                            Cluster is the member cluster that contains the object. It is empty for a single cluster. A
-                            lock that spans several clusters needs it to check whether the run still exists.
+                            Cluster is the Kubernetes cluster that contains the object, if the network spans several (its member clusters).
+                            It is empty for a single cluster. A lock that spans several clusters needs it to check whether the run still
+                            exists.
                           maxLength: 253
                           type: string
                         kind:
