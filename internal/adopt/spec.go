@@ -123,8 +123,10 @@ func (a *adoption) setCount(existingValidators []string) error {
 			maxValidators = max(defaultMaxValidators, len(spec.Workload.Names))
 		}
 	case len(staked) > 0:
+		// spec.wanted is the desired count that is in effect. spec.validators is the optional field in which a user's manifest specifies
+		// a count. If that field is in use, it is updated too, as a scale operation would do.
 		spec.Wanted = int32(count)
-		if spec.Validators > 0 { // spec.wanted and spec.validators both hold the desired count, and a scale operation keeps them equal too
+		if spec.Validators > 0 {
 			spec.Validators = spec.Wanted
 		}
 	}
@@ -172,9 +174,12 @@ func (a *adoption) entryOf(chainNode *node) (v1alpha1.NodeSpec, error) {
 
 // withLocation returns the entry with the node's workload, cluster and RPC endpoint added.
 func (a *adoption) withLocation(chainNode *node, entry v1alpha1.NodeSpec) (v1alpha1.NodeSpec, error) {
-	switch reason, _ := a.reasonWatchOnly(chainNode); {
+	// A watch-only node is one that Rollcall observes but cannot restart, for example because it has no persistent volume. Its entry has a
+	// label selector instead of a workload.
+	whyWatchOnly, _ := a.reasonWatchOnly(chainNode)
+	switch {
 	case a.inSharedSet(chainNode): // the workload follows from the shared StatefulSet
-	case reason == "":
+	case whyWatchOnly == "": // Rollcall can restart the node
 		entry = chainNode.withWorkload(entry)
 	default:
 		selector, err := a.inventoryOf(chainNode.cluster).selectorOf(chainNode)
@@ -198,9 +203,10 @@ func (a *adoption) withLocation(chainNode *node, entry v1alpha1.NodeSpec) (v1alp
 // validators.
 func (a *adoption) deriveTemplates(entries []v1alpha1.NodeSpec) {
 	layout, spec := a.layout(), &a.network.Spec
-	// These are the values of allowConstant. Validators can share a Secret, for example, but each needs its own RPC address.
-	const allowSharedName, distinctNames = true, false
-	derive := func(allowConstant bool, field func(v1alpha1.NodeSpec) string) string {
+	// derive returns the template for one field of the entries. If mayBeShared is true, the template may be a plain name without a
+	// placeholder, which all validators then share. For example, validators can share one Secret, but each needs its own RPC address.
+	const sharedOrPerValidator, perValidatorOnly = true, false
+	derive := func(mayBeShared bool, field func(v1alpha1.NodeSpec) string) string {
 		var ordinals []int
 		values := map[int]string{}
 		for _, entry := range entries {
@@ -208,17 +214,17 @@ func (a *adoption) deriveTemplates(entries []v1alpha1.NodeSpec) {
 			ordinals = append(ordinals, ordinal)
 			values[ordinal] = field(entry)
 		}
-		return commonTemplate(layout, ordinals, values, allowConstant)
+		return commonTemplate(layout, ordinals, values, mayBeShared)
 	}
 	if layout.HasNamedValidators() {
-		statefulSet := derive(distinctNames, func(e v1alpha1.NodeSpec) string { return e.StatefulSet })
+		statefulSet := derive(perValidatorOnly, func(e v1alpha1.NodeSpec) string { return e.StatefulSet })
 		spec.Workload.StatefulSet = cmp.Or(statefulSet, roster.NamePlaceholder)
 	}
-	rpc := derive(distinctNames, func(e v1alpha1.NodeSpec) string { return e.RPC })
+	rpc := derive(perValidatorOnly, func(e v1alpha1.NodeSpec) string { return e.RPC })
 	spec.Chain.RPC = cmp.Or(rpc, address{roster.NamePlaceholder, defaultRPCPort}.url())
-	spec.Keys.Secret = cmp.Or(derive(allowSharedName, func(e v1alpha1.NodeSpec) string { return e.Secret }), spec.Keys.Secret)
+	spec.Keys.Secret = cmp.Or(derive(sharedOrPerValidator, func(e v1alpha1.NodeSpec) string { return e.Secret }), spec.Keys.Secret)
 	if !slices.ContainsFunc(entries, func(e v1alpha1.NodeSpec) bool { return e.ConsensusEntry == spec.Keys.ConsensusEntry }) {
-		consensusEntry := derive(allowSharedName, func(e v1alpha1.NodeSpec) string { return e.ConsensusEntry })
+		consensusEntry := derive(sharedOrPerValidator, func(e v1alpha1.NodeSpec) string { return e.ConsensusEntry })
 		spec.Keys.ConsensusEntry = cmp.Or(consensusEntry, spec.Keys.ConsensusEntry)
 	}
 }

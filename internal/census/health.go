@@ -115,6 +115,7 @@ func (c *Census) validatorHealth(validator Validator) Verdict {
 	case validator.Divergence != "":
 		return Verdict{Down, ReasonDiverged, validator.Divergence}
 	case c.IsNodeStuck(validator):
+		// Witnesses are the extra RPC nodes that the user lists in spec.chain.witnesses to confirm the chain's state.
 		return Verdict{Down, ReasonStuck, "the node is stuck, while witnesses show that the chain continues"}
 	case reason == ReasonPodNotReady && c.isIsolated(&validator):
 		return Verdict{Down, reason, message + ", and its node has no peers" + c.whyIsolated(validator)}

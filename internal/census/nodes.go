@@ -83,6 +83,7 @@ func allUnreachableError(census *Census) error {
 	if len(errs) == 0 && len(census.NodeStates.UnreadableNodes()) > 0 {
 		return census.NodeStates.ByOrdinal[census.NodeStates.UnreadableNodes()[0]].ClusterErr
 	}
+	// Witnesses are the extra RPC nodes that the user lists in spec.chain.witnesses to confirm the chain's state.
 	witnessSuffix := ""
 	if len(census.Witnesses) > 0 {
 		witnessSuffix = "; no witness is available: " + fault.JoinClauses(census.WitnessProblems())

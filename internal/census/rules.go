@@ -164,6 +164,7 @@ func recommendInspectingWorkload(subject FindingSubject) Recommendation {
 }
 
 func recommendRemovingFollower(subject FindingSubject, alternative string) Recommendation {
+	// A follower is usually also in spec.chain.witnesses, the RPC nodes that Rollcall queries to confirm the chain's state.
 	return Recommendation{remedy.Text(alternative + ", or remove it from spec.workload.followers and spec.chain.witnesses"),
 		edit.Network(subject.Network)}
 }

@@ -47,7 +47,8 @@ type Operation struct {
 	// parameter overrides that parameter.
 	OwnParameters []Parameter
 	Command       Command
-	RetrySource   RetrySource
+	// RetrySource selects the arguments of the command that Rollcall suggests after a failed run.
+	RetrySource RetrySource
 
 	// Stakes is true if the operation stakes the validators that the network should have, but that have no stake yet.
 	// Unstakes is true if it unstakes the validators that the network should no longer have.

@@ -29,7 +29,7 @@ func Repair() Operation {
 		case ParamNetwork:
 			parameters = append(parameters, p,
 				Parameter{Name: ParamAfterToken, Kind: Integer,
-					Description: "Fencing token at the time of the decision; the run exits with code 3 if another run has held the lock since."},
+					Description: "The lock's fencing token when the repair was chosen; the run exits with code 3 if another run has held the lock since."},
 				Parameter{Name: ParamResume, Kind: Boolean, Default: "false",
 					Description: "Finish an interrupted restart, upgrade, key change or resync, and start nothing new."},
 			)

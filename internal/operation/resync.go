@@ -6,12 +6,16 @@ import "slices"
 var resyncOperation = Operation{
 	Name:  Resync,
 	Title: "Replace a validator's chain data, and keep its signing state",
-	Description: `Stops the validator, replaces its chain data by state sync, from a snapshot archive or
-from another validator, and verifies that it signs again. The previous data is deleted once
-the node has executed new blocks; if the new data fails, the node returns to it. The signing
-state is kept; a volume that has lost it gets a minimum signing height. A jailed validator
-is unjailed if spec.safety.unjail is set. The name may also be that of a follower, such as a
-sentry or an RPC node, unless a validator has no other connection to the chain.`,
+	Description: `Stops the validator, replaces its chain data, and verifies that it signs again. The new data
+comes from state sync, from a snapshot archive, or from another validator. By default, the
+previous data is kept until the node has executed new blocks, and is restored if the new data
+fails. A jailed validator is unjailed if spec.safety.unjail is set.
+
+The signing state (priv_validator_state.json) is kept. If that file is lost, Rollcall writes
+one with a minimum signing height, so that the validator cannot sign a height twice.
+
+You can also resync a follower, such as a sentry or an RPC node. That is refused if the
+follower is a validator's only connection to the chain.`,
 	Activity: "replaces a validator's chain data",
 	Steps: slices.Concat(openingSteps, []Step{
 		{Name: "resync", Summary: "replace the chain data and verify that the validator signs again"},
@@ -20,26 +24,27 @@ sentry or an RPC node, unless a validator has no other connection to the chain.`
 		validatorNameParam,
 		{Name: ParamSnapshot, Description: "The URL of a tar archive, optionally compressed with lz4, zstd or gzip; if unset, the node uses state sync."},
 		{Name: "sha256", Description: "Expected SHA-256 of the archive."},
-		{Name: ParamFrom, Description: "On a halted chain: the validator whose chain data is copied."},
+		{Name: ParamFrom, Description: "Validator from which the chain data is copied; only for a halted chain."},
 		{Name: "deleteFirst", Kind: Boolean, Default: "false",
-			Description: "If the volume cannot hold both, delete previous data that may still work before the new data works."},
+			Description: "Delete the previous data first if the new data does not fit beside it; a failed resync then cannot be rolled back."},
 		{Name: ParamKeepOld, Kind: Boolean, Default: "false", Description: "Move the previous chain data to old-data on the volume instead of deleting it."},
-		{Name: "home", Description: "Home directory of a node that does not run rollcall-node, if its command has no --home."},
-		{Name: "runAs", Description: "User ID of a node that does not run rollcall-node, if its pod does not show it."},
+		{Name: "home", Description: "The node's home directory; needed only if the node runs without rollcall-node and its command has no --home."},
+		{Name: "runAs", Description: "The node's Unix user ID; needed only if the node runs without rollcall-node and its pod does not show the ID."},
 		{Name: ParamYes, Kind: Boolean, Default: "false",
-			Description: "Confirm that the previous chain data is deleted, with the data that earlier resyncs have kept."},
+			Description: "Confirm the deletion of the previous chain data, and of any data that earlier resyncs have kept."},
 		allowPauseParam.withDefaultAndDescription("false",
-			"Accept that blocks pause until a validator with a third of the voting power or more has its new data."),
+			"Accept that the chain pauses during the resync of a validator with a third of the voting power or more."),
 		readyTimeoutParam.withDefaultAndDescription("10m",
-			"How long the replacement may make no progress, and how long the synced validator may take to sign."),
+			"How long to wait if the data replacement makes no progress, and how long the validator may take to sign once it is synced."),
 	},
 	Command: Command{
 		Name: Resync, Argument: ParamNames, ArgsUsage: "NAME", AcceptsFollowers: true, PlanInCluster: true,
 		Confirm: &Confirmation{
 			RequiredInScripts: true, SkipIfParameter: ParamKeepOld,
 			Consequence: `This deletes the chain data of TARGET, and any data that --keep-old has set aside before.
-The signing state is kept. The deletion waits until the new data works, unless the volume cannot
-hold both, and the data has failed, the validator is jailed, or --delete-first is set.`,
+The signing state is kept. Normally the previous data is deleted only after the new data works.
+If the volume is too small for both, it is deleted first in these cases: the previous data is
+damaged, the validator is jailed, or --delete-first is set.`,
 		},
 		Example: `  kubectl rollcall resync validator-2 --reason "corrupt database"
   kubectl rollcall resync validator-2 --snapshot https://snapshots.example.com/chain.tar.lz4 --yes

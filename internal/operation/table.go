@@ -66,7 +66,7 @@ var sharedParameters = []Parameter{
 var (
 	readyTimeoutParam = Parameter{
 		Name: ParamReadyTimeout, Kind: Duration, Default: "10m", InCronJob: true,
-		Description: "How long pods may take to become ready and synced or to terminate, including the provisioning of nodes and volumes.",
+		Description: "How long to wait for pods to become ready and synced, or to terminate; this includes the time to provision Kubernetes nodes and volumes.",
 	}
 	validatorsParam = Parameter{
 		Name: ParamValidators, Kind: Integer, Required: true, Description: "Desired number of validators, in decimal digits.",
@@ -78,7 +78,7 @@ var (
 
 	signedTxParam = Parameter{
 		Name: ParamSignedTx, Implicit: true,
-		Description: "With spec.keys.offline, the prepared transaction with its signatures: the validator's name, a colon, and the JSON in base64.",
+		Description: "Transaction that was signed offline (see spec.keys.offline), as the validator's name, a colon, and the transaction's JSON in base64.",
 	}
 	allowPauseParam = Parameter{
 		Name: ParamAllowPause, Kind: Boolean, Default: "false",
@@ -86,7 +86,7 @@ var (
 	}
 	abandonDelegationsParam = Parameter{
 		Name: ParamAbandonDelegations, Kind: Boolean, Default: "false",
-		Description: "Confirm a removal despite spec.safety.protectDelegations; the validators' delegators stop earning rewards.",
+		Description: "Remove validators even if spec.safety.protectDelegations protects them; their delegators stop earning rewards.",
 	}
 )
 
@@ -133,12 +133,15 @@ var confirmUnstaking = &Confirmation{Consequence: "This unstakes TARGET. The sta
 var scaleCommand = Command{
 	Name: "scale", Argument: ParamValidators, ArgsUsage: "N",
 	Short: "Scale the validator set to N validators",
-	Notes: "The command submits the operation that leads to N validators.",
+	Notes: "The command chooses scale-up or scale-down, whichever leads to N validators.",
 	Example: `  kubectl rollcall scale 5 --reason "more capacity"
   kubectl rollcall scale 7 --ready-timeout 30m   # nodes are provisioned slowly`,
 }
 
 // All is the table of operations. The WorkflowTemplates, the CronJobs and the commands of the kubectl plugin are generated from it.
+//
+// After a failed run, Rollcall suggests a command that retries it. An entry's RetrySource selects the arguments of that command, such as the
+// validator count (RetryCount) or the names of the validators that the run was to unstake (RetryUnstaked).
 var All = []Operation{
 	{
 		Name:  ScaleUp,
@@ -182,8 +185,9 @@ lowered accordingly.`,
 	{
 		Name:  Replace,
 		Title: "Replace validators by name",
-		Description: `Adds the next candidates and verifies that they sign blocks. Then removes the named
-validators, so the validator set never shrinks.`,
+		Description: `Starts and stakes a new validator for each named validator, and verifies that the new
+validators sign blocks. Only then removes the named validators, so the validator set never
+shrinks. The new validators are the network's next candidates (nodes without a stake).`,
 		Steps:         slices.Concat(openingSteps, actingAs(ScaleUp, joinSteps), actingAs(ScaleDown, leaveSteps), closingSteps),
 		OwnParameters: []Parameter{namesToRemoveParam, abandonDelegationsParam, signedTxParam},
 		Command: Command{
@@ -196,9 +200,10 @@ validators, so the validator set never shrinks.`,
 	{
 		Name:  Roll,
 		Title: "Restart validators, waiting for each to sign again",
-		Description: `Deploys the pod template to each validator that lacks it, or restarts all validators if
-none does. With names, only those nodes are restarted. Each validator must sign again
-before the next one restarts. A validator that does not sign with a new template is rolled back.
+		Description: `Restarts each validator that does not run the current pod template yet. If all validators
+already run it, restarts all of them. If you name nodes, only those nodes are restarted.
+By default, each validator must sign again before the next one restarts, and a validator
+that does not sign with a new template is rolled back to its previous template.
 Followers, such as sentries and RPC nodes, restart last, and must execute new blocks.`,
 		Activity: "restarts the validators in turn",
 		Steps:    slices.Concat(openingSteps, []Step{{Name: "roll", Summary: "restart the validators and verify that each signs again"}}, closingSteps),
@@ -209,11 +214,11 @@ Followers, such as sentries and RPC nodes, restart last, and must execute new bl
 			},
 			{
 				Name: "atOnce", Kind: Concurrency, Default: "1", AlwaysSent: true,
-				Description: "Maximum number of concurrent restarts, or auto for the largest safe batches; the first validator restarts alone.",
+				Description: "Maximum number of validators that restart together, or auto for as many as is safe; the first validator always restarts alone.",
 			},
 			{
 				Name: ParamNoRollback, Kind: Boolean, Default: "false", InCronJob: true,
-				Description: "Keep the new pod template on a validator that does not sign with it, for releases that migrate data.",
+				Description: "Do not roll back a validator that fails to sign with the new pod template; use this if the new release migrates the chain data.",
 			},
 			allowPauseParam,
 			readyTimeoutParam.withDefaultAndDescription("10m", "How long a restarted validator may take to sign again."),
@@ -222,7 +227,7 @@ Followers, such as sentries and RPC nodes, restart last, and must execute new bl
 			Name: Roll, Argument: ParamNames, ArgsUsage: "[NAME...]", AcceptsFollowers: true,
 			Example: `  kubectl rollcall roll --reason "new image"
   kubectl rollcall roll --at-once auto
-  kubectl rollcall roll --allow-pause   # up to three validators, or unequal stake
+  kubectl rollcall roll --allow-pause   # if a validator has a third of the voting power or more
   kubectl rollcall roll validator-2
   kubectl rollcall roll sentry-0`,
 		},
@@ -235,8 +240,9 @@ Followers, such as sentries and RPC nodes, restart last, and must execute new bl
 		Title: "Move a validator's consensus key to another signer",
 		Description: `Removes the key from its current signer and verifies that the key has stopped signing. Then
 prints the height from which the new signer may sign, and waits for the new signer. The key
-is never active in two places. First replace the private key in the validator's Secret with
-its public key. A move between two networks takes runs in both networks.`,
+is never active in two places. Before you move a key out of the validator's Secret, replace
+the private key in that Secret with its public key. To move a key between two
+ValidatorNetworks on the same chain, run the operation in both of them.`,
 		Activity: "moves a consensus key to another signer",
 		Steps:    slices.Concat(openingSteps, []Step{{Name: "handover", Summary: "release the key and wait for the new signer"}}, closingSteps),
 		OwnParameters: []Parameter{
@@ -246,7 +252,7 @@ its public key. A move between two networks takes runs in both networks.`,
 				Description: "Confirm that the remote signer that had the key is stopped and cannot sign again.",
 			},
 			{
-				Name: ParamSide, Description: "For a move between networks: in for the destination, out for the source.",
+				Name: ParamSide, Description: "Direction of a move between two ValidatorNetworks: in for the destination, out for the source.",
 				Choices: []Choice{
 					{"in", "Move the key from another network to this network."},
 					{"out", "Move the key from this network to another network."},
@@ -254,9 +260,9 @@ its public key. A move between two networks takes runs in both networks.`,
 			},
 			{
 				Name: ParamMinSigningHeight, Kind: Integer,
-				Description: "In the destination network, the minimum signing height that the source printed; if unset, the node runs without the key.",
+				Description: "Minimum signing height that the run in the source network printed; if unset, the destination node syncs without the key.",
 			},
-			{Name: ParamTo, Description: "Member of spec.clusters to which the validator moves."},
+			{Name: ParamTo, Description: "Cluster to which the validator moves; it must be listed in spec.clusters."},
 			readyTimeoutParam.withDefaultAndDescription("10m", "How long to wait for the new signer to start and for the validator to sign again."),
 		},
 		Command: Command{
@@ -266,7 +272,7 @@ its public key. A move between two networks takes runs in both networks.`,
      public key, and wait until the node is synced.
   2. Run with --to CLUSTER. Put a private key into that Secret only when the run asks for it.
 
-To move a validator to another network:
+To move a validator to another ValidatorNetwork on the same chain:
   1. In the destination, put a temporary key in the Secret and run with --in. The run ends
      when the node is synced.
   2. In the source, run with --out. The run prints the minimum signing height N.
@@ -313,8 +319,9 @@ when to switch signers.`,
 		Name:  Unjail,
 		Title: "Unjail a validator whose node is synced",
 		Description: `Sends the unjail transaction if the validator's node is synced and its jail period has ended,
-and verifies that the validator signs again. In a full active set it displaces an external
-validator, but never a validator of this network. First fix the cause of the jailing.`,
+and verifies that the validator signs again. Fix the cause of the jailing first. If the
+chain's active set is full, the unjailed validator pushes another validator out of it. The
+run refuses to unjail if that would be a validator of this network.`,
 		Activity:      "unjails a validator",
 		Steps:         slices.Concat(openingSteps, []Step{{Name: "unjail", Summary: "unjail the validator and verify that it signs again"}}, closingSteps),
 		OwnParameters: []Parameter{validatorNameParam, signedTxParam},

@@ -116,8 +116,8 @@ func CheckResyncPause(observed *census.Census, validator census.Validator, refus
 		return false, refusal
 	// Suppose that the chain is at height 1000, and the new data ends at height 900. The node must then fetch blocks
 	// 901 to 1000 from another node. The chain cannot produce those blocks again, because this validator has already
-	// signed those heights. So another synced node must exist: a node of this network, or one from
-	// spec.chain.witnesses.
+	// signed those heights. So another synced node must exist: a node of this network, or a witness (an extra RPC
+	// node that the user lists in spec.chain.witnesses).
 	case len(observed.SyncedNodes(validator.Ordinal)) == 0 && !slices.ContainsFunc(observed.Witnesses, observed.IsWitnessUsable):
 		return false, fault.New(fault.Refused, "the chain cannot continue without %s, and no other node is known to have its latest blocks",
 			observed.DisplayName(validator.Ordinal)).

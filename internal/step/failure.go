@@ -105,6 +105,7 @@ func (s *Session) recordFailureBeforeLock(ctx context.Context, err error) {
 	message := s.failureMessage(ctx, err)
 	ctx, cancel := context.WithTimeout(ctx, recordTimeout)
 	defer cancel()
+	// Token is the lock's fencing token, which rises with each acquisition. This write reuses the latest recorded token.
 	_, err = s.Store.UpdateStatus(ctx, max(s.Network.Status.Token, s.Network.Spec.Token), func(n *v1alpha1.ValidatorNetwork) bool {
 		return network.RecordFailureBeforeLock(n, string(s.Common.Operation), code, message, s.Now())
 	})

@@ -190,7 +190,7 @@ func (s *Session) UseNetwork(n *v1alpha1.ValidatorNetwork) error {
 	for _, ordinal := range roster.LayoutOf(n).SortLocalFirst(s.Clients.Cluster, queryOrdinals(n, int(s.Common.Wanted))) {
 		endpoints = append(endpoints, census.Endpoint(n, ordinal))
 	}
-	// Witnesses are chain nodes other than the network's validators. They show whether the chain still produces blocks
+	// Witnesses are the extra RPC nodes that the user lists in spec.chain.witnesses. They show whether the chain still produces blocks
 	// while the validators are unreachable.
 	witnesses, witnessEndpoints := census.WitnessesOf(n)
 	clientOptions := []comet.Option{comet.WithThirdPartyNodes(witnessEndpoints...), comet.WithNonValidatorNodes(census.FollowerEndpoints(n)...)}

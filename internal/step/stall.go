@@ -66,6 +66,7 @@ func (s *Session) StoreStalls(ctx context.Context, err error) error {
 		err = fault.New(fault.CodeOf(err), "the transition has stalled")
 		adviceOf = func(error) remedy.Advice { return ErrorAdvice(err) }
 	}
+	// The write carries the lock's fencing token, so it is rejected if a later holder of the lock has already written.
 	updated, updateErr := s.Store.UpdateStatus(ctx, s.LockHold.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
 		for _, stall := range stalls {
 			network.MarkTransitionsStalled(n, stall.nodes, adviceOf(stall.error))

@@ -58,14 +58,16 @@ func Find(ctx context.Context, s *step.Session, height int64) (Next, error) {
 	return upgrade.Find(ctx, s, height)
 }
 
-// Plan returns Rollcall's plan of changes for the upgrade, computed from the current state of the chain and the
-// cluster.
+// Plan returns Rollcall's plan of changes for the upgrade, computed once from the current state of the chain and the
+// cluster. It does not wait for a chain node. To also check that the plan can be carried out, use Planned.
 func Plan(ctx context.Context, s *step.Session, target Target) (*plan.Plan, error) {
 	return upgrade.Draft(ctx, s, target)
 }
 
-// Planned is the stricter form of Plan. It first waits until a chain node responds, and it also checks for problems
-// that would make the upgrade fail at its height.
+// Planned returns the same plan as Plan, but only after checking it. Despite its name, it does not read a stored plan.
+// It differs from Plan in two ways:
+//   - If no chain node responds, it retries for a limited time.
+//   - It returns an error if it finds a problem that would make the upgrade fail at its height.
 func Planned(ctx context.Context, s *step.Session, target Target) (*plan.Plan, error) {
 	return upgrade.DraftAndCheck(ctx, s, target)
 }

@@ -96,6 +96,7 @@ func loadKeys(ctx context.Context, s *step.Session, _ Config) (step.Result, erro
 			return keyIsChanging && !slices.Contains(rotated, ordinal)
 		})
 		signers := signerKindsToRecord(ctx, s, workloads, loaded, successors)
+		// The write carries the lock's fencing token, so it is rejected if a later holder of the lock has already written.
 		_, err = s.Store.UpdateStatus(ctx, s.LockHold.Token(), func(vnet *v1alpha1.ValidatorNetwork) bool {
 			rosterChanged := network.RecordIdentities(vnet, identities)
 			for _, ordinal := range successors {

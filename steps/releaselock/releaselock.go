@@ -39,6 +39,7 @@ func release(ctx context.Context, s *step.Session, _ Config) (step.Result, error
 		return step.Result{}, err
 	}
 	// Clear the lock holder in the status, and mark this run's operation as failed unless it already has a result.
+	// The write carries the lock's fencing token, so it is rejected if a later holder of the lock has already written.
 	if _, err := s.Store.UpdateStatus(ctx, heldLock.Token(), func(vnet *v1alpha1.ValidatorNetwork) bool {
 		vnet.Status.LockHolder = ""
 		network.MarkRunDied(vnet, s.Common.RunUID, s.Now())

@@ -71,6 +71,7 @@ func Operate(ctx context.Context, s *step.Session, decision Decision) (step.Resu
 	steps := slices.Clone(Chains[decision.Operation])
 	for i := range steps {
 		if steps[i].Name() == acquirelock.Step.Name() {
+			// AfterToken is the lock's fencing token at the time when the repair was chosen.
 			steps[i] = acquirelock.Step.With(acquirelock.Config{AfterToken: decision.AfterToken})
 		}
 		if steps[i].Name() == roll.Step.Name() && operation.Get(decision.Operation).WaitsForHeight && decision.ReadyTimeout > 0 {

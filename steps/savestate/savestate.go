@@ -41,6 +41,7 @@ func save(ctx context.Context, s *step.Session, _ Config) (step.Result, error) {
 		return step.Result{}, err
 	}
 	var msg string
+	// The write carries the lock's fencing token, so it is rejected if a later holder of the lock has already written.
 	vnet, err := s.Store.UpdateStatus(ctx, s.LockHold.Token(), func(vnet *v1alpha1.ValidatorNetwork) bool {
 		network.RecordCensus(vnet, observed)
 		subject := operation.Get(s.Common.Operation).HeadlineWithUnit(len(s.DesiredValidators))

@@ -21,7 +21,7 @@ var (
 	lastBlockAge  = newMetricDesc("chain_last_block_age_seconds", "Age of the chain's last block, by its header time.")
 	blockInterval = newMetricDesc("chain_block_interval_seconds", "Average time between the last blocks.")
 	chainIdle     = newMetricDesc("chain_idle", "1 while the chain produces blocks only for transactions and has none, 0 otherwise.")
-	witnessUp     = newMetricDesc("witness_up", "1 while the witness at this position of spec.chain.witnesses follows the chain, 0 otherwise.", "witness")
+	witnessUp     = newMetricDesc("witness_up", "1 while the RPC node at this position of spec.chain.witnesses follows the chain, 0 otherwise.", "witness")
 )
 
 func collectState(emit emitGauge, current verdict.State) {

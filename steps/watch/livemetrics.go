@@ -28,6 +28,7 @@ type liveMetrics struct {
 
 // Describe implements prometheus.Collector.
 func (*liveMetrics) Describe(out chan<- *prometheus.Desc) {
+	// witnessUp reports on the extra RPC nodes that the user lists in spec.chain.witnesses to confirm the chain's state.
 	for _, desc := range []*prometheus.Desc{
 		verdictState, chainHalted, chainHeight, consensusPower, faultsTolerated, lastBlockAge, blockInterval, chainIdle, witnessUp,
 		validatorsDesired, validatorCount, validatorSigning, validatorJailed, validatorMissed, validatorUntilJail, validatorLag, validatorStuck,

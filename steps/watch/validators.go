@@ -17,7 +17,7 @@ var (
 	validatorUntilJail = newMetricDesc("validator_blocks_until_jail", "Further blocks that the validator may miss before the chain jails it.", "validator")
 	validatorLag       = newMetricDesc("validator_lag_blocks", "Blocks by which the validator's node is behind the chain.", "validator")
 	validatorStuck     = newMetricDesc("validator_node_stuck",
-		"1 while the validator's node is stuck and witnesses show that the chain continues, 0 otherwise.",
+		"1 while the validator's node is stuck and the RPC nodes in spec.chain.witnesses show that the chain continues, 0 otherwise.",
 		"validator")
 )
 

@@ -113,6 +113,7 @@ func (o *globalOptions) applyCandidatePlan(cmd *cobra.Command, flags candidateFl
 	if err != nil || !plan.Roll {
 		return plan, err
 	}
+	// LockToken is the lock's fencing token, a number that rises with each acquisition.
 	return plan, o.rollForCandidates(cmd, flags, plan.LockToken)
 }
 

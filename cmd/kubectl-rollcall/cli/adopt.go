@@ -49,8 +49,9 @@ the drift policy to report. The network is named after the chain ID, or by --net
 For each node, it prints whether roll, upgrade and resync will work, and otherwise the change
 that is needed. With --dry-run, that needs no installation of Rollcall.
 
-A node without a stake, such as a sentry, becomes a follower and a witness. It becomes a
-candidate only if --spare names it. Operator keys are needed only to stake, unstake or unjail.
+A node without a stake, such as a sentry, becomes a follower. It is also listed as a witness:
+a node that Rollcall queries to confirm the chain's state. It becomes a candidate only if
+--spare names it. Operator keys are needed only to stake, unstake or unjail.
 Run the command again to add nodes or operator keys, and to let Rollcall restart the nodes that
 it has only watched.`,
 		Example: `  kubectl rollcall adopt -n my-chain --dry-run

@@ -84,6 +84,7 @@ func (r historyResult) writeText(w io.Writer) error {
 				elapsed = duration.HumanDuration(op.FinishedAt.Sub(op.StartedAt.Time))
 			}
 		}
+		// Token is the lock's fencing token, a number that rises with each acquisition.
 		fmt.Fprintf(table, "%d\t%s\t%d\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", op.Token, op.Type, op.Validators, phase, op.Step, op.User,
 			strings.TrimSpace(op.Run.Kind+" "+op.Run.Name), started, elapsed, op.Message)
 	}

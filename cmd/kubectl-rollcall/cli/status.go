@@ -182,6 +182,7 @@ func (view statusView) lockText() string {
 	case view.Lock == nil:
 		return "never acquired, or not readable"
 	case !view.Lock.IsHeld:
+		// Token is the lock's fencing token, a number that rises with each acquisition.
 		return fmt.Sprintf("free (last token %d)", view.Lock.Token)
 	}
 	holder := view.Lock.Holder

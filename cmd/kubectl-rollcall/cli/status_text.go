@@ -128,6 +128,7 @@ func (view statusView) describeStatusAge() string {
 func (view statusView) writeValidatorRows(w io.Writer, n *v1alpha1.ValidatorNetwork, row func(label, text string)) {
 	status, countInputs := n.Status, network.CountInputs{RunningValidators: n.Status.Validators}
 	if view.Lock != nil {
+		// Token is the lock's fencing token, a number that rises with each acquisition.
 		countInputs.LockToken = view.Lock.Token
 	}
 	desired := network.ResolveDesiredCount(n, countInputs)

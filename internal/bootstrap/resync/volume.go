@@ -33,11 +33,12 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 )
 
-// workDirInData holds the working files of a resync if the data directory is a separate mount, because a file cannot be
+// workDirInData holds the bookkeeping files of a resync if the data directory is a separate mount, because a file cannot be
 // renamed across mounts.
 const workDirInData = "data/" + join.WorkDir
 
-// The working files of a resync. They are in the node's home or in workDirInData.
+// The files and directories that a resync creates for its own use, here called bookkeeping files.
+// They are in the node's home or in workDirInData.
 const (
 	journalFile = "resync.json"   // records the progress; see journal
 	stagingDir  = "snapshot.part" // the extracted archive, until it is moved into place
@@ -83,9 +84,11 @@ type replacement struct {
 	Failure string `json:"failure,omitempty"`
 }
 
-// canRollBack reports whether the previous data is kept, and is worth a rollback. That is true for a request and for an
-// optional state sync (see isOptionalSync). The only other reason for a resync is that the node cannot run on its
-// previous data, so a rollback would not help.
+// canRollBack reports whether a failed resync can return to the previous data. That data must have been moved aside
+// rather than deleted. The answer then depends on why the resync has started:
+//   - A user has requested it: yes.
+//   - The node has started it only to catch up faster (see isOptionalSync): yes.
+//   - The node has started it because it cannot run on the previous data: no, because that data would fail again.
 func (r *replacement) canRollBack() bool {
 	if r == nil || r.BackupName == "" {
 		return false
@@ -93,8 +96,9 @@ func (r *replacement) canRollBack() bool {
 	return r.ID != "" || r.isOptionalSync()
 }
 
-// isOptionalSync reports whether the node has moved working data aside without a request, because a state sync is faster
-// than a replay of the missing blocks.
+// isOptionalSync reports whether the node has started a state sync only to save time. Its previous data is usable, but
+// is so far behind that a state sync is faster than a replay of the missing blocks. Such a resync has no ID, because no
+// user has requested it. Among the resyncs without an ID, only this kind sets DeleteOnSuccess.
 func (r *replacement) isOptionalSync() bool { return r != nil && r.ID == "" && r.DeleteOnSuccess }
 
 // deletedPreviousData reports whether a request has deleted the previous data.
@@ -116,7 +120,7 @@ type Volume struct {
 	home    string
 	log     *slog.Logger
 	journal journal
-	// workDir is the directory with the working files, relative to home: empty or workDirInData.
+	// workDir is the directory with the bookkeeping files, relative to home: empty or workDirInData.
 	workDir string
 	// freeBytes returns the free space on the file system of dir. It is a field so that tests can replace it.
 	freeBytes func(dir string) (int64, error)
@@ -129,7 +133,7 @@ func Open(home string, log *slog.Logger) (*Volume, error) {
 	if !v.isMount("data") {
 		return v, v.resume()
 	}
-	// The data directory is a separate mount, so the working files belong inside it. An earlier version of Rollcall
+	// The data directory is a separate mount, so the bookkeeping files belong inside it. An earlier version of Rollcall
 	// always kept the journal in the home directory, so a replacement that is recorded there is finished first.
 	if _, err := os.Stat(v.path(journalFile)); err == nil {
 		if err := v.resume(); err != nil || v.journal.Current != nil {
@@ -175,7 +179,7 @@ func (v *Volume) resume() error {
 	return os.RemoveAll(v.path(stagingDir))
 }
 
-// path returns the full path of a file in the node's home. The working files of a resync are resolved in workDir.
+// path returns the full path of a file in the node's home. The bookkeeping files of a resync are resolved in workDir.
 func (v *Volume) path(name ...string) string {
 	if slices.Contains([]string{journalFile, stagingDir, chunksDir, oldDataDir}, name[0]) {
 		return filepath.Join(v.home, v.workDir, filepath.Join(name...))

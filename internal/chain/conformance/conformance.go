@@ -154,6 +154,7 @@ func (s *suite) writeResult(t *testing.T, name, result string) {
 func (s *suite) stakeRequest(validator keys.Validator) chain.StakeRequest {
 	return chain.StakeRequest{
 		Keys: validator, Moniker: fmt.Sprintf("validator-%d", validator.Ordinal), Amount: s.StakeAmount,
+		// Token stands for the fencing token of Rollcall's lock. It is not a coin.
 		Origin: chain.Origin{Token: 7, Run: "conformance"},
 	}
 }

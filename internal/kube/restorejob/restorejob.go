@@ -2,7 +2,7 @@
 // It also decides whether a workload allows such a Job. A node that runs the wrapper rollcall-node needs no Job,
 // because the wrapper replaces the data.
 //
-// The Job mounts only the volumes with the node's data and settings, and no Secret or token. The package does not check
+// The Job mounts only the volumes with the node's data and settings, and no Secret or ServiceAccount token. The package does not check
 // that the node is stopped.
 package restorejob
 
@@ -34,20 +34,25 @@ const (
 	caDir             = "/etc/rollcall/ca"
 )
 
-// Name returns the name of the Job for a request.
+// Name returns the name of the Job for a request. One resync can have several Jobs. The first installs the new data and
+// moves the previous data aside; it is named resync-data-ID. A follow-up Job has a FinalAction, which either restores
+// the previous data (resync-revert-ID) or deletes it (resync-discard-ID).
 func Name(r nodeapi.ResyncRequest) string {
 	return "resync-" + strings.ToLower(cmp.Or(string(r.FinalAction), "data")) + "-" + r.ID
 }
 
-// New returns the Job for a request. rollcallPod is a pod of Rollcall, whose image the Job runs. planned is the user's
-// request as CompleteRequest has completed it, and determines where and as which user the Job runs. request is passed
-// to the Job's process.
-func New(set *appsv1.StatefulSet, rollcallPod *corev1.Pod, planned v1alpha1.ResyncRequest, request nodeapi.ResyncRequest) (*batchv1.Job, error) {
-	volumes, err := storageOf(set, planned.Home)
+// New returns the Job for a resync of the node in set. The Job runs the image of rollcallPod, a pod of Rollcall.
+//
+// Two values describe the resync:
+//   - userRequest is what the user has asked for, after CompleteRequest has added the node's home directory, user ID and
+//     Kubernetes node. It determines the Job's pod: what it mounts, where it runs, and as which user.
+//   - jobInput is the instruction for the process in that pod, which reads it from an environment variable.
+func New(set *appsv1.StatefulSet, rollcallPod *corev1.Pod, userRequest v1alpha1.ResyncRequest, jobInput nodeapi.ResyncRequest) (*batchv1.Job, error) {
+	volumes, err := storageOf(set, userRequest.Home)
 	if err != nil {
 		return nil, err
 	}
-	security, err := securityContext(set, planned.RunAsUser)
+	security, err := securityContext(set, userRequest.RunAsUser)
 	if err != nil {
 		return nil, err
 	}
@@ -57,16 +62,16 @@ func New(set *appsv1.StatefulSet, rollcallPod *corev1.Pod, planned v1alpha1.Resy
 	if i < 0 {
 		return nil, fault.New(fault.Config, "pod %s has no container of Rollcall", rollcallPod.Name)
 	}
-	request.MountsDataDirOnly, request.CheckOwner = volumes.dataOnly, planned.RunAsUser != nil
+	jobInput.MountsDataDirOnly, jobInput.CheckOwner = volumes.dataOnly, userRequest.RunAsUser != nil
 	volumes.add(corev1.VolumeMount{Name: caConfigMap, MountPath: caDir, ReadOnly: true}, corev1.VolumeSource{
 		ConfigMap: &corev1.ConfigMapVolumeSource{LocalObjectReference: corev1.LocalObjectReference{Name: caConfigMap}, Optional: new(true)},
 	})
-	pod := schedulingSpec(set.Spec.Template.Spec, planned.KubernetesNode)
+	pod := schedulingSpec(set.Spec.Template.Spec, userRequest.KubernetesNode)
 	pod.RestartPolicy, pod.AutomountServiceAccountToken, pod.EnableServiceLinks = corev1.RestartPolicyNever, new(false), new(false)
 	pod.SecurityContext, pod.ImagePullSecrets, pod.Volumes = set.Spec.Template.Spec.SecurityContext, rollcallPod.Spec.ImagePullSecrets, volumes.volumes
 	pod.Containers = []corev1.Container{{
-		Name: "restore", Image: rollcallPod.Spec.Containers[i].Image, Command: []string{"rollcall", Command, planned.Home},
-		Env: environment(request, planned.From != ""),
+		Name: "restore", Image: rollcallPod.Spec.Containers[i].Image, Command: []string{"rollcall", Command, userRequest.Home},
+		Env: environment(jobInput, userRequest.From != ""),
 		EnvFrom: []corev1.EnvFromSource{
 			{
 				ConfigMapRef: &corev1.ConfigMapEnvSource{
@@ -88,7 +93,7 @@ func New(set *appsv1.StatefulSet, rollcallPod *corev1.Pod, planned v1alpha1.Resy
 		// While the chain node is stopped, an autoscaler would consider its Kubernetes node underused and remove it.
 		"karpenter.sh/do-not-disrupt": "true", "cluster-autoscaler.kubernetes.io/safe-to-evict": "false",
 	}
-	return &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: Name(request), Labels: labels}, Spec: batchv1.JobSpec{
+	return &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: Name(jobInput), Labels: labels}, Spec: batchv1.JobSpec{
 		BackoffLimit: new(int32(maxPods)),
 		// The failure policy ends the Job at an error that a retry cannot fix. Having any failure policy also makes
 		// Kubernetes start a replacement pod only after its predecessor has ended, so two pods never write the volume

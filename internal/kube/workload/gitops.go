@@ -60,7 +60,8 @@ type GitOpsState struct {
 	Tool      string
 	AppliedAt time.Time
 	// HasToken is true once the StatefulSet has TokenAnnotation, by which the admission policy and the health checks
-	// recognize the StatefulSets that Rollcall manages. Token is the annotation's value.
+	// recognize the StatefulSets that Rollcall manages. Token is the annotation's value: the lock's fencing token
+	// at the time of Rollcall's last write.
 	HasToken bool
 	Token    int64
 	GitOpsAnnotations

@@ -39,14 +39,17 @@ func eachPod(ctx context.Context, clients *kube.Clients, selector string, visit 
 			return "", kube.WrapAPIError(err, "list", "pods", clients.Namespace, "")
 		}
 		for _, p := range page.Items { // p is a copy, so a caller that keeps the pod does not keep the whole page in memory
-			p.Spec, p.ManagedFields = trimPodSpec(&p), imageEdits(&p)
+			p.Spec = trimPodSpec(&p)
+			// managedFields is large too. Keep only the entries which show that a client has changed an image of the
+			// existing pod, as kubectl set image does.
+			p.ManagedFields = imageEdits(&p)
+			// Suppose that a webhook has injected a default-container annotation that names a sidecar. trimPodSpec has
+			// still found the chain node's container and put it first, because NodeContainer saw in managedFields that the
+			// annotation was injected. That entry of managedFields has now been dropped. A later call of NodeContainer
+			// would trust the annotation, and return the sidecar. So the annotation is removed.
 			if defaultContainer := p.Annotations[defaultContainerAnnotation]; defaultContainer != "" &&
 				defaultContainer != p.Spec.Containers[0].Name {
 				p.Annotations = maps.Clone(p.Annotations)
-				// The annotation names another container than the chain node's, which trimPodSpec has put first. That
-				// happens if a webhook has injected the annotation. NodeContainer recognizes an injection from
-				// managedFields, but most of those were dropped above. A later call would thus trust the annotation and
-				// return the wrong container, so remove the annotation.
 				delete(p.Annotations, defaultContainerAnnotation)
 			}
 			if reflect.DeepEqual(p.Spec.Containers, previous) {

@@ -157,6 +157,7 @@ func (w *statefulSet) recreate(ctx context.Context, pods []Replacement, revision
 	if err != nil {
 		return err
 	}
+	// Stop if a later holder of the lock, which has a higher fencing token, has changed the StatefulSet.
 	if err := w.object().checkToken(set, "restart pods of", auth); err != nil {
 		return err
 	}

@@ -29,7 +29,7 @@ func (f *finder) identifyRepair(repair *Repair) network.RepairID {
 func (f *finder) digestInputs() []byte {
 	digest := sha256.New()
 	// Hash the spec instead of using metadata.generation, which differs between the copies of a network in several
-	// clusters. Omit spec.token, which every scaling run changes.
+	// clusters. Omit spec.token, the lock's fencing token, which every scaling run changes.
 	spec := f.vnet.Spec
 	spec.Token = 0
 	encoded, _ := json.Marshal(spec) // cannot fail: the spec was decoded from JSON

@@ -26,6 +26,7 @@ import (
 // and the policy.
 func (f *finder) determineTarget() {
 	running := f.observed.CurrentValidatorCount()
+	// Token is the lock's fencing token, a number that rises with each acquisition.
 	countInputs := network.CountInputs{RunningValidators: int32(running), LockToken: f.options.Token}
 	desired := int(network.TargetCount(f.vnet, countInputs))
 	f.TargetCount = desired
@@ -198,8 +199,9 @@ func LastSuccessfulCount(vnet *v1alpha1.ValidatorNetwork) int {
 
 // isScaledToZero reports whether a user has scaled the whole chain to zero, for example to suspend or reset it.
 //
-// The result is true only if the network has no other nodes to query, such as sentries or spec.chain.witnesses. If the
-// chain has responded nevertheless, the response came from a validator's pod that is still terminating.
+// The result is true only if the network has no other nodes to query, such as sentries or the extra RPC nodes that
+// the user lists in spec.chain.witnesses. If the chain has responded nevertheless, the response came from a
+// validator's pod that is still terminating.
 func (f *finder) isScaledToZero() bool {
 	states := f.observed.NodeStates
 	return states.SharedStatefulSet != nil && workload.Replicas(states.SharedStatefulSet) == 0 &&

@@ -65,6 +65,7 @@ func (d *Document) RestoredNetwork(existing *v1alpha1.ValidatorNetwork) (*v1alph
 		return nil, err
 	}
 	restored.ObjectMeta = *existing.ObjectMeta.DeepCopy()
+	// Token is the lock's fencing token, a number that rises with each acquisition.
 	restored.Spec.Token = existing.Spec.Token
 	// spec.wanted and spec.validators both hold the desired number of validators. A user's manifest might manage these
 	// fields, so they keep their live values unless the backup has a different number.

@@ -85,6 +85,7 @@ func (s *Store) readFromCache(ctx context.Context) *mergedNetwork {
 //     something to change in the current state.
 func (s *Store) updateFromCache(ctx context.Context, token int64, mutate func(*v1alpha1.ValidatorNetwork) bool) (*v1alpha1.ValidatorNetwork, error) {
 	cached := s.readFromCache(ctx)
+	// token is the lock's fencing token, a number that rises with each acquisition.
 	if cached == nil || highestToken(cached.network) > token {
 		return nil, nil
 	}

@@ -37,6 +37,8 @@ func RecordCensus(n *v1alpha1.ValidatorNetwork, observed *census.Census) {
 		entry.Signing = health.Get(validator.Ordinal).IsSigning()
 		entry.KeyMismatch = validator.KeyMismatch
 		recordPlacement(entry, observed, validator)
+		// The status may hold a transaction that Rollcall has prepared for a user to sign offline. Mark it as obsolete if
+		// the validator no longer needs it, such as an unjail transaction for a validator that is no longer jailed.
 		expirePrepared(n, validator)
 		// Record when the validator joined or left the consensus set. SetEntry is nil while it is outside that set.
 		switch {
@@ -164,9 +166,10 @@ func CensusChangesStatus(n *v1alpha1.ValidatorNetwork, observed *census.Census) 
 // RecordUnreachable records that the chain cannot be queried, so no validator is known to sign. It returns
 // false if that is already recorded. It keeps the first cause, because the wording varies between attempts.
 func RecordUnreachable(n *v1alpha1.ValidatorNetwork, cause string) bool {
-	// A run (one execution of an operation) clears the Stalled condition. If the run is then killed, the condition stays
-	// cleared although a transition may still wait for a user. The next reconciliation normally sets it again, but only
-	// after it has queried the chain. The chain is unreachable now, so the condition is set here.
+	// The Stalled condition shows that Rollcall cannot continue until a user acts. Suppose that the restart of validator-2
+	// is stalled, and a user starts an operation. The operation clears the condition, and is then killed. The restart
+	// still needs the user, but the condition no longer shows that. The periodic reconciliation would set the condition
+	// again after it has queried the chain, but the chain is unreachable. So this function sets the condition.
 	becameStalled := !meta.IsStatusConditionTrue(n.Status.Conditions, v1alpha1.ConditionStalled) && setStalledIfTransitionStalled(n)
 	ready := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionReady)
 	if ready != nil && ready.Reason == ReasonUnreachable && ready.ObservedGeneration == n.Generation {

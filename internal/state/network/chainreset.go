@@ -28,6 +28,7 @@ func ResetForNewChain(n *v1alpha1.ValidatorNetwork, validators int32) {
 	RecordManifestCounts(n)
 	old := n.Status
 	n.Status = v1alpha1.ValidatorNetworkStatus{
+		// Token is the lock's fencing token, which must never decrease.
 		Token: old.Token, Revision: old.Revision, Selector: old.Selector, Storage: old.Storage, Roster: keyLocations(old.Roster),
 		// Drop the validator counts that Rollcall itself wrote. They would imply that a run has already accepted a
 		// count for the new chain.

@@ -44,7 +44,8 @@ func beginOperation(n *v1alpha1.ValidatorNetwork, op v1alpha1.Operation, canBeRe
 	op.Retries = countEarlierAttempts(n, op)
 	if last := n.Status.LastOperation; last != nil {
 		// An equal run UID does not prove that op is the same operation, because a process that runs several operations
-		// in sequence uses one UID for all of them. op must also have the same lock token, or be a retry.
+		// in sequence uses one UID for all of them. op must also have the same fencing token (the number of
+		// the lock's acquisition), or be a retry.
 		sameOperation := last.Token == op.Token || canBeRetry && last.Phase != v1alpha1.OperationSucceeded
 		if last.Run.UID == op.Run.UID && sameOperation {
 			op.StartedAt, op.Plan = last.StartedAt, last.Plan

@@ -28,6 +28,7 @@ func (s *Store) SetUpgradeEntry(ctx context.Context, entry v1alpha1.UpgradeSpec)
 	if err != nil {
 		return nil, err
 	}
+	// Token is the lock's fencing token, which rises with each acquisition. This write reuses the latest recorded token.
 	n, err := s.update(ctx, max(before.Status.Token, before.Spec.Token), statusAndSpec, func(n *v1alpha1.ValidatorNetwork) bool {
 		if existing := UpgradeEntry(n, entry.Name); existing != nil {
 			changed := *existing != entry

@@ -85,6 +85,7 @@ func RecordPlan(ctx context.Context, session *step.Session, runPlan *plan.Plan) 
 	if err != nil {
 		return fmt.Errorf("encode plan: %w", err)
 	}
+	// The write carries the lock's fencing token, so it is rejected if a later holder of the lock has already written.
 	session.Network, err = session.Store.UpdateStatus(ctx, session.LockHold.Token(), func(vnet *v1alpha1.ValidatorNetwork) bool {
 		if rolling := runPlan.RollingRestart; rolling != nil && len(rolling.Revisions) > 0 {
 			network.AcceptRollout(vnet, rolling.Revisions, rolling.NoRollback)

@@ -59,6 +59,7 @@ func recordReturnedKeys(ctx context.Context, s *step.Session, message string) er
 		return nil
 	}
 	var changed bool
+	// Token is the lock's fencing token, which rises with each acquisition. This write reuses the latest recorded token.
 	n, err := s.Store.UpdateStatus(ctx, max(s.Network.Status.Token, s.Network.Spec.Token), func(n *v1alpha1.ValidatorNetwork) bool {
 		changed = network.SetKeyReturned(n, message)
 		return changed

@@ -121,6 +121,7 @@ func (sender *Sender) recordTx(ctx context.Context, ordinal int, tx *v1alpha1.In
 
 // write stores txs in status.roster, and verifies that the API server has kept them.
 func (sender *Sender) write(ctx context.Context, txs map[int]*v1alpha1.InFlightTx) error {
+	// The write carries the lock's fencing token, so it is rejected if a later holder of the lock has already written.
 	vnet, err := sender.session.Store.UpdateStatus(ctx, sender.session.LockHold.Token(), func(vnet *v1alpha1.ValidatorNetwork) bool {
 		for ordinal, tx := range txs {
 			network.SetInFlightTx(vnet, ordinal, sender.session.Layout.Cluster(ordinal), tx)

@@ -106,6 +106,7 @@ func recordPrepared(ctx context.Context, session *step.Session, ordinal int, pre
 		network.EnsureRosterEntry(vnet, ordinal).Prepared = prepared.DeepCopy()
 		return true
 	}
+	// The write carries the lock's fencing token, so it is rejected if a later holder of the lock has already written.
 	_, err := session.Store.UpdateStatus(ctx, session.LockHold.Token(), setPrepared)
 	setPrepared(session.Network)
 	return err

@@ -10,7 +10,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/keys"
 )
 
-// ObserverEndpoint is the endpoint of a fake non-validator node that always has the latest block.
+// ObserverEndpoint is the endpoint of a fake non-validator node that always has the latest block. It plays the role of a
+// witness: an extra RPC node that the user lists in spec.chain.witnesses to confirm the chain's state.
 const ObserverEndpoint chain.Endpoint = "witness"
 
 // fakeChain is a chain adapter that answers queries from the fields of a Fake. The endpoint of each validator's node is

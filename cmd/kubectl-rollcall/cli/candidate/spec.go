@@ -135,6 +135,7 @@ func (p *Plan) planSpec(context.Context) error {
 	}
 	p.setManifestNote()
 	p.addEffect(func(ctx context.Context) error {
+		// The write carries the lock's fencing token, so it is rejected if a later holder of the lock has already written.
 		return p.session.Store.EditSpec(ctx, p.session.LockHold.Token(), func(spec *v1alpha1.ValidatorNetworkSpec) {
 			for _, edit := range p.edits {
 				edit.apply(spec)

@@ -80,6 +80,7 @@ func (e *examination) checkChainNodes(ctx context.Context) {
 	}
 	e.reportProblems(nodesCheck, fmt.Sprintf("%d nodes respond, at height %d", syncedCount, observed.Height), fix, problems)
 	e.checkFollowers(observed)
+	// Witnesses are the extra RPC nodes that the user lists in spec.chain.witnesses to confirm the chain's state.
 	e.checkWitnesses(observed)
 	e.checks = append(e.checks, Consensus(e.network, observed, e.desiredOrdinals()))
 	e.checkReadyPodDisks(ctx, observed)

@@ -54,6 +54,7 @@ func recreate(
 	// Ignore cancellation, because the status now exists only in this process.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), kube.RequestTimeout)
 	defer cancel()
+	// The write carries the lock's fencing token, so it is rejected if a later holder of the lock has already written.
 	return s.Store.Replace(ctx, s.LockHold.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
 		n.Status = *status.DeepCopy()
 		n.Status.ObservedGeneration = n.Generation

@@ -170,6 +170,7 @@ func (p *Plan) resetStatus(ctx context.Context, s *step.Session) error {
 		return err
 	}
 	message := "forgot the previous chain: " + p.Evidence
+	// The write carries the lock's fencing token, so it is rejected if a later holder of the lock has already written.
 	n, err := s.Store.Replace(ctx, s.LockHold.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
 		network.ResetForNewChain(n, int32(p.Voting))
 		op := s.OperationRecord(n.Spec.Wanted, s.LockHold.Token())

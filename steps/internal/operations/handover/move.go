@@ -194,6 +194,7 @@ func sessionInCluster(s *step.Session, ordinal int, cluster string) (*step.Sessi
 
 // writeClusterToSpec copies the validator's cluster from status.roster into the spec.
 func writeClusterToSpec(ctx context.Context, s *step.Session, ordinal int) error {
+	// The write carries the lock's fencing token, so it is rejected if a later holder of the lock has already written.
 	_, err := s.Store.Replace(ctx, s.LockHold.Token(), func(vnet *v1alpha1.ValidatorNetwork) bool {
 		return network.SpecifyCluster(vnet, s.Layout.Name(ordinal), s.Layout.Cluster(ordinal))
 	})

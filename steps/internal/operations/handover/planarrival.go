@@ -107,6 +107,7 @@ func recordArrival(
 	// Write the status before RecordMembers adds the validator to the desired validators. Suppose that the order were
 	// reversed, and the run died between the two writes. A later run would find a desired validator, with no record
 	// that its key comes from another network. It would stake the validator as a new one.
+	// The write carries the lock's fencing token, so it is rejected if a later holder of the lock has already written.
 	s.Network, err = s.Store.UpdateStatus(ctx, s.LockHold.Token(), func(vnet *v1alpha1.ValidatorNetwork) bool {
 		network.RecordIdentities(vnet, map[int]chain.Identity{arrival.Ordinal: id})
 		network.RecordRemoteSigners(vnet, map[int]bool{arrival.Ordinal: usesRemoteSigner})

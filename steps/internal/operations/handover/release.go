@@ -148,7 +148,7 @@ func (h *Handover) awaitSignerStopped(ctx context.Context, ordinal int, timeout 
 				return step.PollResult{}, restart.ErrAccidentalRevision
 			}
 			// If no validator of this network is synced, the blocks are read from a non-validator node or from a third
-			// party's node (a witness). Such a node might lag behind the chain.
+			// party's node (a witness, which the user lists in spec.chain.witnesses). Such a node might lag behind the chain.
 			if len(roster.WithoutFollowers(observed.SyncedNodes())) == 0 && !guardswitch.DisabledByTest("witness-lag") {
 				tracker.adjustForLag(observed.Commits, observed.Height, h.session.Now())
 			}

@@ -374,6 +374,7 @@ func restorePods(ctx context.Context, s *step.Session, recorded plan.Plan) error
 	}
 	haltErr = haltErr.WithAdvice("the pods were restored without a stake; check which validators are not signing (%s), then stop the pods: %s",
 		remedy.Status(), remedy.Scale(len(s.DesiredValidators)))
+	// The write carries the lock's fencing token, so it is rejected if a later holder of the lock has already written.
 	if _, err := s.Store.UpdateStatus(ctx, s.LockHold.Token(), func(vnet *v1alpha1.ValidatorNetwork) bool {
 		return network.RecordPodsRestored(vnet, s.Common.RunUID)
 	}); err != nil {

@@ -174,6 +174,7 @@ var safeStopTimeout = step.WaitLimit{Blocks: 2 * plan.UnsignedBlocksBeforeHandov
 // keeps a node from signing a height twice. As a substitute, the resync records the current height as MinSigningHeight,
 // and the node signs only above it.
 func (rs *resyncer) beginWhenSafe(ctx context.Context, ordinal int, request v1alpha1.ResyncRequest) error {
+	// Token is the lock's fencing token, a number that rises with each acquisition.
 	request.ID = fmt.Sprintf("%s-%d", rs.session.Now().UTC().Format("20060102-150405"), rs.session.LockHold.Token())
 	var planned *v1alpha1.Transition
 	var initialHeight int64

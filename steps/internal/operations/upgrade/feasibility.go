@@ -128,6 +128,7 @@ func RecordUnprepared(ctx context.Context, session *step.Session, reason string,
 	if !network.SetUpgradeUnprepared(session.Network.DeepCopy(), reason, message) {
 		return nil
 	}
+	// Token is the lock's fencing token, which rises with each acquisition. This write reuses the latest recorded token.
 	vnet, err := session.Store.UpdateStatus(ctx, max(session.Network.Status.Token, session.Network.Spec.Token),
 		func(vnet *v1alpha1.ValidatorNetwork) bool {
 			return network.SetUpgradeUnprepared(vnet, reason, message)

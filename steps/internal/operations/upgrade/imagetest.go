@@ -23,10 +23,16 @@ import (
 
 // This file tests the images in spec.upgrades in a helper pod, long before their upgrade. It is part of the periodic
 // reconciliation, and reports an unusable image in the ValidatorNetwork's condition UpgradeUnprepared.
+//
+// An image that passes the test is added to status.triedImages. Despite its name, that list has only images that have
+// passed. An image that has failed is not listed, so its test continues.
 
-// withImageFailure takes a reason and a message for that condition. It returns them unchanged if they already report a
-// problem, or if no image has failed. A reminder about Cosmovisor does not count as a problem. Otherwise it returns the
-// image's failure.
+// withImageFailure advances the image tests, and returns the reason and the message for the condition UpgradeUnprepared.
+// The arguments reason and message are the result of the caller's other checks. The condition can report only one
+// finding, so the first of these is returned:
+//  1. A problem that the other checks have found. No image is tested in that case.
+//  2. An image that has failed its test.
+//  3. The caller's reminder about Cosmovisor (ReasonCosmovisor), or its empty reason.
 func withImageFailure(
 	ctx context.Context, session *step.Session, snapshot *census.Census, upgrades *drift.Upgrades, reason string, message remedy.Advice,
 ) (string, remedy.Advice) {
@@ -38,8 +44,8 @@ func withImageFailure(
 	return reason, message
 }
 
-// checkDeclaredImages tests each image of spec.upgrades once, one image at a time. It returns the message for an image
-// that has failed. It starts no test while an upgrade is due, because the upgrade pulls its image itself.
+// checkDeclaredImages tests the images of spec.upgrades that have not passed yet, one at a time. It returns the message
+// for an image that has failed. It starts no test while an upgrade is due, because the upgrade pulls its image itself.
 func checkDeclaredImages(ctx context.Context, session *step.Session, snapshot *census.Census, upgrades *drift.Upgrades) remedy.Advice {
 	const maxCauseLength = 400
 	previousFailure := imageFailureMessage(session.Network)
@@ -96,17 +102,19 @@ func imageFailureMessage(vnet *v1alpha1.ValidatorNetwork) remedy.Advice {
 	return remedy.None
 }
 
-// recordTestedImage adds an image to status.triedImages, and removes the images that no future upgrade uses.
+// recordTestedImage adds an image that has passed its test to status.triedImages. It also removes the images that no
+// future upgrade uses.
 func recordTestedImage(ctx context.Context, session *step.Session, image string) error {
+	// Token is the lock's fencing token, which rises with each acquisition. This write reuses the latest recorded token.
 	vnet, err := session.Store.UpdateStatus(ctx, max(session.Network.Status.Token, session.Network.Spec.Token),
 		func(vnet *v1alpha1.ValidatorNetwork) bool {
-			var tried []string
+			var passed []string
 			for _, entry := range rollout.FutureUpgrades(vnet) {
 				if entry.Image == image || slices.Contains(vnet.Status.TriedImages, entry.Image) {
-					tried = append(tried, entry.Image)
+					passed = append(passed, entry.Image)
 				}
 			}
-			vnet.Status.TriedImages = tried
+			vnet.Status.TriedImages = passed
 			return true
 		})
 	if err == nil {

@@ -35,7 +35,8 @@ type Observation struct {
 	// Planned is the x/upgrade plan that HeadEndpoint reports. If no synced node responds, it is the plan that a
 	// crashed node has logged.
 	Planned chain.Upgrade
-	// FromExternalNode is true if Head and Planned come from a node outside the network (spec.chain.witnesses), because
+	// FromExternalNode is true if Head and Planned come from a node outside the network (a witness, which the user lists
+	// in spec.chain.witnesses to confirm the chain's state), because
 	// the network's own nodes are down or behind.
 	FromExternalNode bool
 

@@ -69,6 +69,7 @@ func recordRefusal(ctx context.Context, session *step.Session, cause error) {
 	if !fault.HasCode(cause, fault.Refused) || !byUser || !markRefused(session.Network.DeepCopy()) {
 		return
 	}
+	// Token is the lock's fencing token, which rises with each acquisition. This write reuses the latest recorded token.
 	if _, err := session.Store.UpdateStatus(ctx, max(session.Network.Status.Token, session.Network.Spec.Token), markRefused); err != nil {
 		session.Log.Warn("cannot record the refusal", "error", err)
 	}
