@@ -11,6 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/census/verdict"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/concurrent"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -98,23 +99,18 @@ func takeSample(ctx context.Context, s *step.Session) (*sample, error) {
 		return taken, nil
 	}
 	var mu sync.Mutex
-	var wg sync.WaitGroup
-	slots := make(chan struct{}, maxConcurrentDowntimeQueries)
-	for _, validator := range observed.Validators {
+	concurrent.Each(observed.Validators, maxConcurrentDowntimeQueries, func(_ int, validator census.Validator) {
 		if validator.SetEntry == nil {
-			continue
+			return
 		}
-		slots <- struct{}{}
-		wg.Go(func() {
-			defer func() { <-slots }()
-			if downtime, err := reporter.Downtime(ctx, validator.Identity); err == nil { // after an error, this validator's series are omitted
-				mu.Lock()
-				defer mu.Unlock()
-				taken.downtime[validator.Ordinal] = downtime
-			}
-		})
-	}
-	wg.Wait()
+		downtime, err := reporter.Downtime(ctx, validator.Identity)
+		if err != nil { // this validator's series are omitted
+			return
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		taken.downtime[validator.Ordinal] = downtime
+	})
 	return taken, nil
 }
 

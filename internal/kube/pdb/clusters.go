@@ -4,10 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 
 	policyv1 "k8s.io/api/policy/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"github.com/rollcall-dev/rollcall/internal/concurrent"
 )
 
 // Cluster is one of the Kubernetes clusters in which Guard closes PodDisruptionBudgets (to block evictions) and opens
@@ -37,11 +38,9 @@ func (g Guard) visitAllClusters(visitBudget visitor) (all []*budgetState, errs [
 		return g.visitOneCluster(visitBudget)
 	}
 	found, failed := make([][]*budgetState, len(g.Clusters)), make([][]error, len(g.Clusters))
-	var visits sync.WaitGroup
-	for i, c := range g.Clusters {
-		visits.Go(func() { found[i], failed[i] = g.forCluster(c.Name).visitOneCluster(visitBudget) })
-	}
-	visits.Wait()
+	concurrent.Each(g.Clusters, len(g.Clusters), func(i int, c Cluster) {
+		found[i], failed[i] = g.forCluster(c.Name).visitOneCluster(visitBudget)
+	})
 	for i, c := range g.Clusters {
 		for _, err := range failed[i] {
 			// Two kinds of errors are ignored:
