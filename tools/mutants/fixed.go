@@ -24,7 +24,7 @@ var fixedMutants = []fixed{
 	{"short-silence", `blocksLeft := (plan\.UnsignedBlocksBeforeHandover) - blocksWithoutVote`, "int", "2"},
 	{"proof-without-signatures", `case (isDesired && observed\.SigningStreak\(address\) < requiredStreak):`, "bool", "false"},
 	{"unstake-all", `BatchSize: (departure\.NextBatchSize\(\))`, "int", "len(leaving)"},
-	{"unpinned-migration", `GraceSeconds = (network\.MayMigrateData\(restart\)),`, "bool", "false"},
+	{"unpinned-migration", `GraceSeconds = (network\.MightMigrateData\(restart\)),`, "bool", "false"},
 	{"stake-all", `maxBatchSize := (observed\.Power\.StakeBatchSize\(powers\))`, "int", "len(powers)"},
 	{"stop-a-third", `return (3\*\(p\.Live-power\) > 2\*p\.Total)`, "bool", "3*(p.Live-power) >= 2*p.Total"},
 	{"send-without-lock", `err := (\w+\.origin\.CheckLock\(ctx\));`, "error", "nil"},

@@ -11,13 +11,13 @@ var irreversible = map[string][]string{
 	// A transaction: who gets one, when it is sent, and when it is sent again.
 	"internal/chain": {"pendingTx.poll", "pendingTx.broadcast"},
 	"internal/plan": {
-		"JoiningValidators", "LeavingValidators", "RemainingPowers", "SettlingValidators", "JoinTransaction", "CheckDelegationsProtected", "CheckResend",
+		"JoiningValidators", "LeavingValidators", "RemainingPowers", "EnteringOrLeavingValidators", "JoinTransaction", "CheckDelegationsProtected", "CheckResend",
 	},
 	"steps/internal/staking": {
 		"NextBatch", "chooseWithConfirmedPower", "allNodesResponded", "sendOne", "Sender.Transact", "awaitAll", "queryOutcome", "showsEffect",
-		"runRepeatsTx", "Sender.checkRebroadcast", "Sender.requireUnchangedKey",
+		"thisRunRepeatsTx", "Sender.checkRebroadcast", "Sender.requireUnchangedKey",
 	},
-	"steps/stake":                      {"stakingQueue.pickBatch", "stakingQueue.eligibleJoiners", "unsettledChanges"},
+	"steps/stake":                      {"stakingQueue.pickBatch", "stakingQueue.eligibleJoiners", "describeUnfinishedChanges"},
 	"steps/unstake":                    {"pickBatch"},
 	"steps/internal/operations/rotate": {"rotation.sendOrAbandon", "rotation.chainHasNewKey", "rotation.runsNewKey"},
 	"steps/internal/operations/unjail": {"pickIfJailed"},

@@ -11,8 +11,9 @@ metadata:
     workflows.argoproj.io/description: |
       Removes the key from its current signer and verifies that the key has stopped signing. Then
       prints the height from which the new signer may sign, and waits for the new signer. The key
-      is never active in two places. First replace the private key in the validator's Secret with
-      its public key. A move between two networks takes runs in both networks.
+      is never active in two places. Before you move a key out of the validator's Secret, replace
+      the private key in that Secret with its public key. To move a key between two
+      ValidatorNetworks on the same chain, run the operation in both of them.
 spec:
   entrypoint: handover
   # Cleans up after a failed run. Correctness does not depend on it: a terminated workflow runs no
@@ -44,13 +45,13 @@ spec:
       - name: side
         value: ""
         enum: ["", in, out]
-        description: "For a move between networks: in for the destination, out for the source."
+        description: "Direction of a move between two ValidatorNetworks: in for the destination, out for the source."
       - name: floor
         value: ""
-        description: "In the destination network, the minimum signing height that the source printed; if unset, the node runs without the key."
+        description: "Minimum signing height that the run in the source network printed; if unset, the destination node syncs without the key."
       - name: to
         value: ""
-        description: "Member of spec.clusters to which the validator moves."
+        description: "Cluster to which the validator moves; it must be listed in spec.clusters."
       - name: network
         value: ""
         description: "Name of the ValidatorNetwork; optional if the namespace has exactly one."

@@ -9,10 +9,14 @@ metadata:
   annotations:
     workflows.argoproj.io/title: "Restart all validators of a halted chain"
     workflows.argoproj.io/description: |
-      Proves that the chain is halted, restarts all validators together, starts the missing
-      pods, and verifies that they sign new blocks. The pods get the current pod template. With an
-      image that the template lacks, a change that was pending before the halt is reverted first.
-      No block or signing state is rolled back. A running chain is refused.
+      Checks that the chain is halted, and refuses to run if it is not. Then restarts all
+      validators together, starts any missing pods, and verifies that the validators sign new
+      blocks. No block or signing state is rolled back.
+      
+      The pods get the current pod template. If you specify a new image, Rollcall also writes it
+      to the template. In that case it first reverts template edits that were made before the
+      halt and are not deployed yet, because an untested edit could keep the chain halted. The
+      plan warns about such edits; apply them again afterwards.
 spec:
   entrypoint: recover
   # Cleans up after a failed run. Correctness does not depend on it: a terminated workflow runs no
@@ -37,7 +41,7 @@ spec:
     parameters:
       - name: image
         value: ""
-        description: "Image with a fixed binary; if unset, the pod template keeps its image."
+        description: "Image whose binary fixes the cause of the halt; if unset, the image in the pod template is used."
       - name: network
         value: ""
         description: "Name of the ValidatorNetwork; optional if the namespace has exactly one."

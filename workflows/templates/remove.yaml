@@ -39,10 +39,10 @@ spec:
       - name: abandonDelegations
         value: "false"
         enum: ["false", "true"]
-        description: "Confirm a removal despite spec.safety.protectDelegations; the validators' delegators stop earning rewards."
+        description: "Remove validators even if spec.safety.protectDelegations protects them; their delegators stop earning rewards."
       - name: signedTx
         value: ""
-        description: "With spec.keys.offline, the prepared transaction with its signatures: the validator's name, a colon, and the JSON in base64."
+        description: "Transaction that was signed offline (see spec.keys.offline), as the validator's name, a colon, and the transaction's JSON in base64."
       - name: network
         value: ""
         description: "Name of the ValidatorNetwork; optional if the namespace has exactly one."
@@ -51,7 +51,7 @@ spec:
         description: "How long to wait while another run holds the lock; 0s fails immediately with exit code 3."
       - name: readyTimeout
         value: 10m
-        description: "How long pods may take to become ready and synced or to terminate, including the provisioning of nodes and volumes."
+        description: "How long to wait for pods to become ready and synced, or to terminate; this includes the time to provision Kubernetes nodes and volumes."
       - name: troubleAfter
         value: 45s
         description: "How long a new pod may have a startup error, such as a missing image, before the run fails."

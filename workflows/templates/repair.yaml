@@ -42,14 +42,14 @@ spec:
         description: "Name of the ValidatorNetwork; optional if the namespace has exactly one."
       - name: afterToken
         value: ""
-        description: "Fencing token at the time of the decision; the run exits with code 3 if another run has held the lock since."
+        description: "The lock's fencing token when the repair was chosen; the run exits with code 3 if another run has held the lock since."
       - name: resume
         value: "false"
         enum: ["false", "true"]
         description: "Finish an interrupted restart, upgrade, key change or resync, and start nothing new."
       - name: readyTimeout
         value: 10m
-        description: "How long pods may take to become ready and synced or to terminate, including the provisioning of nodes and volumes."
+        description: "How long to wait for pods to become ready and synced, or to terminate; this includes the time to provision Kubernetes nodes and volumes."
       - name: troubleAfter
         value: 45s
         description: "How long a new pod may have a startup error, such as a missing image, before the run fails."

@@ -9,12 +9,16 @@ metadata:
   annotations:
     workflows.argoproj.io/title: "Replace a validator's chain data, and keep its signing state"
     workflows.argoproj.io/description: |
-      Stops the validator, replaces its chain data by state sync, from a snapshot archive or
-      from another validator, and verifies that it signs again. The previous data is deleted once
-      the node has executed new blocks; if the new data fails, the node returns to it. The signing
-      state is kept; a volume that has lost it gets a minimum signing height. A jailed validator
-      is unjailed if spec.safety.unjail is set. The name may also be that of a follower, such as a
-      sentry or an RPC node, unless a validator has no other connection to the chain.
+      Stops the validator, replaces its chain data, and verifies that it signs again. The new data
+      comes from state sync, from a snapshot archive, or from another validator. By default, the
+      previous data is kept until the node has executed new blocks, and is restored if the new data
+      fails. A jailed validator is unjailed if spec.safety.unjail is set.
+      
+      The signing state (priv_validator_state.json) is kept. If that file is lost, Rollcall writes
+      one with a minimum signing height, so that the validator cannot sign a height twice.
+      
+      You can also resync a follower, such as a sentry or an RPC node. That is refused if the
+      follower is a validator's only connection to the chain.
 spec:
   entrypoint: resync
   # Cleans up after a failed run. Correctness does not depend on it: a terminated workflow runs no
@@ -47,29 +51,29 @@ spec:
         description: "Expected SHA-256 of the archive."
       - name: from
         value: ""
-        description: "On a halted chain: the validator whose chain data is copied."
+        description: "Validator from which the chain data is copied; only for a halted chain."
       - name: deleteFirst
         value: "false"
         enum: ["false", "true"]
-        description: "If the volume cannot hold both, delete previous data that may still work before the new data works."
+        description: "Delete the previous data first if the new data does not fit beside it; a failed resync then cannot be rolled back."
       - name: keepOld
         value: "false"
         enum: ["false", "true"]
         description: "Move the previous chain data to old-data on the volume instead of deleting it."
       - name: home
         value: ""
-        description: "Home directory of a node that does not run rollcall-node, if its command has no --home."
+        description: "The node's home directory; needed only if the node runs without rollcall-node and its command has no --home."
       - name: runAs
         value: ""
-        description: "User ID of a node that does not run rollcall-node, if its pod does not show it."
+        description: "The node's Unix user ID; needed only if the node runs without rollcall-node and its pod does not show the ID."
       - name: "yes"
         value: "false"
         enum: ["false", "true"]
-        description: "Confirm that the previous chain data is deleted, with the data that earlier resyncs have kept."
+        description: "Confirm the deletion of the previous chain data, and of any data that earlier resyncs have kept."
       - name: allowPause
         value: "false"
         enum: ["false", "true"]
-        description: "Accept that blocks pause until a validator with a third of the voting power or more has its new data."
+        description: "Accept that the chain pauses during the resync of a validator with a third of the voting power or more."
       - name: network
         value: ""
         description: "Name of the ValidatorNetwork; optional if the namespace has exactly one."
@@ -78,7 +82,7 @@ spec:
         description: "How long to wait while another run holds the lock; 0s fails immediately with exit code 3."
       - name: readyTimeout
         value: 10m
-        description: "How long the replacement may make no progress, and how long the synced validator may take to sign."
+        description: "How long to wait if the data replacement makes no progress, and how long the validator may take to sign once it is synced."
       - name: troubleAfter
         value: 45s
         description: "How long a new pod may have a startup error, such as a missing image, before the run fails."

@@ -9,9 +9,10 @@ metadata:
   annotations:
     workflows.argoproj.io/title: "Restart validators, waiting for each to sign again"
     workflows.argoproj.io/description: |
-      Deploys the pod template to each validator that lacks it, or restarts all validators if
-      none does. With names, only those nodes are restarted. Each validator must sign again
-      before the next one restarts. A validator that does not sign with a new template is rolled back.
+      Restarts each validator that does not run the current pod template yet. If all validators
+      already run it, restarts all of them. If you name nodes, only those nodes are restarted.
+      By default, each validator must sign again before the next one restarts, and a validator
+      that does not sign with a new template is rolled back to its previous template.
       Followers, such as sentries and RPC nodes, restart last, and must execute new blocks.
 spec:
   entrypoint: roll
@@ -40,11 +41,11 @@ spec:
         description: "Comma-separated names of the validators or followers to restart, or empty for all; pod names if they share a StatefulSet."
       - name: atOnce
         value: "1"
-        description: "Maximum number of concurrent restarts, or auto for the largest safe batches; the first validator restarts alone."
+        description: "Maximum number of validators that restart together, or auto for as many as is safe; the first validator always restarts alone."
       - name: noRollback
         value: "false"
         enum: ["false", "true"]
-        description: "Keep the new pod template on a validator that does not sign with it, for releases that migrate data."
+        description: "Do not roll back a validator that fails to sign with the new pod template; use this if the new release migrates the chain data."
       - name: allowPause
         value: "false"
         enum: ["false", "true"]

@@ -39,7 +39,7 @@ spec:
         description: "Name of the validator; its pod name if the validators share a StatefulSet."
       - name: signedTx
         value: ""
-        description: "With spec.keys.offline, the prepared transaction with its signatures: the validator's name, a colon, and the JSON in base64."
+        description: "Transaction that was signed offline (see spec.keys.offline), as the validator's name, a colon, and the transaction's JSON in base64."
       - name: network
         value: ""
         description: "Name of the ValidatorNetwork; optional if the namespace has exactly one."

@@ -10,8 +10,9 @@ metadata:
     workflows.argoproj.io/title: "Unjail a validator whose node is synced"
     workflows.argoproj.io/description: |
       Sends the unjail transaction if the validator's node is synced and its jail period has ended,
-      and verifies that the validator signs again. In a full active set it displaces an external
-      validator, but never a validator of this network. First fix the cause of the jailing.
+      and verifies that the validator signs again. Fix the cause of the jailing first. If the
+      chain's active set is full, the unjailed validator pushes another validator out of it. The
+      run refuses to unjail if that would be a validator of this network.
 spec:
   entrypoint: unjail
   # Cleans up after a failed run. Correctness does not depend on it: a terminated workflow runs no
@@ -38,7 +39,7 @@ spec:
         description: "Name of the validator; its pod name if the validators share a StatefulSet."
       - name: signedTx
         value: ""
-        description: "With spec.keys.offline, the prepared transaction with its signatures: the validator's name, a colon, and the JSON in base64."
+        description: "Transaction that was signed offline (see spec.keys.offline), as the validator's name, a colon, and the transaction's JSON in base64."
       - name: network
         value: ""
         description: "Name of the ValidatorNetwork; optional if the namespace has exactly one."
@@ -47,7 +48,7 @@ spec:
         description: "How long to wait while another run holds the lock; 0s fails immediately with exit code 3."
       - name: readyTimeout
         value: 10m
-        description: "How long pods may take to become ready and synced or to terminate, including the provisioning of nodes and volumes."
+        description: "How long to wait for pods to become ready and synced, or to terminate; this includes the time to provision Kubernetes nodes and volumes."
       - name: troubleAfter
         value: 45s
         description: "How long a new pod may have a startup error, such as a missing image, before the run fails."

@@ -9,10 +9,11 @@ metadata:
   annotations:
     workflows.argoproj.io/title: "Deploy a new binary at the chain's upgrade height"
     workflows.argoproj.io/description: |
-      Adds the image to spec.upgrades for the chain's planned upgrade, and waits for the upgrade
-      height without holding the lock. Each node that halts there gets the image and must sign
-      above that height. An upgrade is never rolled back. If the run is lost, the watcher or the
-      reconcile CronJob carries out the upgrade.
+      Records the image in spec.upgrades for the chain's planned upgrade, and waits for the upgrade
+      height. Other operations can run during the wait. When a node halts at that height, Rollcall
+      restarts it with the new image, and verifies that each validator signs again. An upgrade is
+      never rolled back. If the run is killed or deleted after it has recorded the image, the
+      watcher or the reconcile CronJob still carries out the upgrade.
 spec:
   entrypoint: upgrade
   # Cleans up after a failed run. Correctness does not depend on it: a terminated workflow runs no
@@ -40,17 +41,17 @@ spec:
         description: "Image with the new binary; optional if the pod template already has it."
       - name: height
         value: ""
-        description: "Expected upgrade height, or the height to propose; the run fails if the chain plans another height."
+        description: "Height of the upgrade that you expect or propose; the run fails if the chain plans another height."
       - name: propose
         value: ""
-        description: "Name of the new binary's upgrade handler; the run first proposes that upgrade, pays the deposit, and votes with the operator keys."
+        description: "Propose an upgrade with this name, which the new binary must know; the run pays the deposit and votes with the operator keys."
       - name: haltHeight
         value: ""
-        description: "For an upgrade without a vote, the first block that the new binary executes; the validators are first restarted with this halt-height."
+        description: "Upgrade without a vote, from this block on; Rollcall first restarts the validators to set their halt-height."
       - name: allowPause
         value: "false"
         enum: ["false", "true"]
-        description: "Accept that blocks pause while a validator with a third of the voting power or more restarts to get the halt height."
+        description: "Accept that the chain pauses while a validator with a third of the voting power or more is restarted to set its halt-height."
       - name: network
         value: ""
         description: "Name of the ValidatorNetwork; optional if the namespace has exactly one."
@@ -59,7 +60,7 @@ spec:
         description: "How long to wait while another run holds the lock; 0s fails immediately with exit code 3."
       - name: readyTimeout
         value: 1h
-        description: "How long the new binary may take until each validator signs, including migrations."
+        description: "How long a validator may take to sign with the new binary, including data migrations."
       - name: troubleAfter
         value: 45s
         description: "How long a new pod may have a startup error, such as a missing image, before the run fails."

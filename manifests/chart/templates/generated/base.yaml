@@ -1596,7 +1596,7 @@ spec:
     parameters:
     - description: Desired number of validators, in decimal digits.
       name: validators
-    - description: 'With spec.keys.offline, the prepared transaction with its signatures: the validator''s name, a colon, and the JSON in base64.'
+    - description: Transaction that was signed offline (see spec.keys.offline), as the validator's name, a colon, and the transaction's JSON in base64.
       name: signedTx
       value: ""
     - description: Name of the ValidatorNetwork; optional if the namespace has exactly one.
@@ -1605,7 +1605,7 @@ spec:
     - description: How long to wait while another run holds the lock; 0s fails immediately with exit code 3.
       name: lockWait
       value: 10m
-    - description: How long pods may take to become ready and synced or to terminate, including the provisioning of nodes and volumes.
+    - description: How long to wait for pods to become ready and synced, or to terminate; this includes the time to provision Kubernetes nodes and volumes.
       name: readyTimeout
       value: 10m
     - description: How long a new pod may have a startup error, such as a missing image, before the run fails.
@@ -2640,13 +2640,13 @@ spec:
     parameters:
     - description: Desired number of validators, in decimal digits.
       name: validators
-    - description: Confirm a removal despite spec.safety.protectDelegations; the validators' delegators stop earning rewards.
+    - description: Remove validators even if spec.safety.protectDelegations protects them; their delegators stop earning rewards.
       enum:
       - "false"
       - "true"
       name: abandonDelegations
       value: "false"
-    - description: 'With spec.keys.offline, the prepared transaction with its signatures: the validator''s name, a colon, and the JSON in base64.'
+    - description: Transaction that was signed offline (see spec.keys.offline), as the validator's name, a colon, and the transaction's JSON in base64.
       name: signedTx
       value: ""
     - description: Name of the ValidatorNetwork; optional if the namespace has exactly one.
@@ -2655,7 +2655,7 @@ spec:
     - description: How long to wait while another run holds the lock; 0s fails immediately with exit code 3.
       name: lockWait
       value: 10m
-    - description: How long pods may take to become ready and synced or to terminate, including the provisioning of nodes and volumes.
+    - description: How long to wait for pods to become ready and synced, or to terminate; this includes the time to provision Kubernetes nodes and volumes.
       name: readyTimeout
       value: 10m
     - description: How long a new pod may have a startup error, such as a missing image, before the run fails.
@@ -3711,13 +3711,13 @@ spec:
     parameters:
     - description: Comma-separated names of the validators to remove; pod names if they share a StatefulSet.
       name: names
-    - description: Confirm a removal despite spec.safety.protectDelegations; the validators' delegators stop earning rewards.
+    - description: Remove validators even if spec.safety.protectDelegations protects them; their delegators stop earning rewards.
       enum:
       - "false"
       - "true"
       name: abandonDelegations
       value: "false"
-    - description: 'With spec.keys.offline, the prepared transaction with its signatures: the validator''s name, a colon, and the JSON in base64.'
+    - description: Transaction that was signed offline (see spec.keys.offline), as the validator's name, a colon, and the transaction's JSON in base64.
       name: signedTx
       value: ""
     - description: Name of the ValidatorNetwork; optional if the namespace has exactly one.
@@ -3726,7 +3726,7 @@ spec:
     - description: How long to wait while another run holds the lock; 0s fails immediately with exit code 3.
       name: lockWait
       value: 10m
-    - description: How long pods may take to become ready and synced or to terminate, including the provisioning of nodes and volumes.
+    - description: How long to wait for pods to become ready and synced, or to terminate; this includes the time to provision Kubernetes nodes and volumes.
       name: readyTimeout
       value: 10m
     - description: How long a new pod may have a startup error, such as a missing image, before the run fails.
@@ -4063,8 +4063,9 @@ kind: WorkflowTemplate
 metadata:
   annotations:
     workflows.argoproj.io/description: |
-      Adds the next candidates and verifies that they sign blocks. Then removes the named
-      validators, so the validator set never shrinks.
+      Starts and stakes a new validator for each named validator, and verifies that the new
+      validators sign blocks. Only then removes the named validators, so the validator set never
+      shrinks. The new validators are the network's next candidates (nodes without a stake).
     workflows.argoproj.io/title: Replace validators by name
   labels:
     app.kubernetes.io/name: rollcall
@@ -4081,13 +4082,13 @@ spec:
     parameters:
     - description: Comma-separated names of the validators to remove; pod names if they share a StatefulSet.
       name: names
-    - description: Confirm a removal despite spec.safety.protectDelegations; the validators' delegators stop earning rewards.
+    - description: Remove validators even if spec.safety.protectDelegations protects them; their delegators stop earning rewards.
       enum:
       - "false"
       - "true"
       name: abandonDelegations
       value: "false"
-    - description: 'With spec.keys.offline, the prepared transaction with its signatures: the validator''s name, a colon, and the JSON in base64.'
+    - description: Transaction that was signed offline (see spec.keys.offline), as the validator's name, a colon, and the transaction's JSON in base64.
       name: signedTx
       value: ""
     - description: Name of the ValidatorNetwork; optional if the namespace has exactly one.
@@ -4096,7 +4097,7 @@ spec:
     - description: How long to wait while another run holds the lock; 0s fails immediately with exit code 3.
       name: lockWait
       value: 10m
-    - description: How long pods may take to become ready and synced or to terminate, including the provisioning of nodes and volumes.
+    - description: How long to wait for pods to become ready and synced, or to terminate; this includes the time to provision Kubernetes nodes and volumes.
       name: readyTimeout
       value: 10m
     - description: How long a new pod may have a startup error, such as a missing image, before the run fails.
@@ -4433,9 +4434,10 @@ kind: WorkflowTemplate
 metadata:
   annotations:
     workflows.argoproj.io/description: |
-      Deploys the pod template to each validator that lacks it, or restarts all validators if
-      none does. With names, only those nodes are restarted. Each validator must sign again
-      before the next one restarts. A validator that does not sign with a new template is rolled back.
+      Restarts each validator that does not run the current pod template yet. If all validators
+      already run it, restarts all of them. If you name nodes, only those nodes are restarted.
+      By default, each validator must sign again before the next one restarts, and a validator
+      that does not sign with a new template is rolled back to its previous template.
       Followers, such as sentries and RPC nodes, restart last, and must execute new blocks.
     workflows.argoproj.io/title: Restart validators, waiting for each to sign again
   labels:
@@ -4454,10 +4456,10 @@ spec:
     - description: Comma-separated names of the validators or followers to restart, or empty for all; pod names if they share a StatefulSet.
       name: names
       value: ""
-    - description: Maximum number of concurrent restarts, or auto for the largest safe batches; the first validator restarts alone.
+    - description: Maximum number of validators that restart together, or auto for as many as is safe; the first validator always restarts alone.
       name: atOnce
       value: "1"
-    - description: Keep the new pod template on a validator that does not sign with it, for releases that migrate data.
+    - description: Do not roll back a validator that fails to sign with the new pod template; use this if the new release migrates the chain data.
       enum:
       - "false"
       - "true"
@@ -4814,10 +4816,11 @@ kind: WorkflowTemplate
 metadata:
   annotations:
     workflows.argoproj.io/description: |
-      Adds the image to spec.upgrades for the chain's planned upgrade, and waits for the upgrade
-      height without holding the lock. Each node that halts there gets the image and must sign
-      above that height. An upgrade is never rolled back. If the run is lost, the watcher or the
-      reconcile CronJob carries out the upgrade.
+      Records the image in spec.upgrades for the chain's planned upgrade, and waits for the upgrade
+      height. Other operations can run during the wait. When a node halts at that height, Rollcall
+      restarts it with the new image, and verifies that each validator signs again. An upgrade is
+      never rolled back. If the run is killed or deleted after it has recorded the image, the
+      watcher or the reconcile CronJob still carries out the upgrade.
     workflows.argoproj.io/title: Deploy a new binary at the chain's upgrade height
   labels:
     app.kubernetes.io/name: rollcall
@@ -4835,16 +4838,16 @@ spec:
     - description: Image with the new binary; optional if the pod template already has it.
       name: image
       value: ""
-    - description: Expected upgrade height, or the height to propose; the run fails if the chain plans another height.
+    - description: Height of the upgrade that you expect or propose; the run fails if the chain plans another height.
       name: height
       value: ""
-    - description: Name of the new binary's upgrade handler; the run first proposes that upgrade, pays the deposit, and votes with the operator keys.
+    - description: Propose an upgrade with this name, which the new binary must know; the run pays the deposit and votes with the operator keys.
       name: propose
       value: ""
-    - description: For an upgrade without a vote, the first block that the new binary executes; the validators are first restarted with this halt-height.
+    - description: Upgrade without a vote, from this block on; Rollcall first restarts the validators to set their halt-height.
       name: haltHeight
       value: ""
-    - description: Accept that blocks pause while a validator with a third of the voting power or more restarts to get the halt height.
+    - description: Accept that the chain pauses while a validator with a third of the voting power or more is restarted to set its halt-height.
       enum:
       - "false"
       - "true"
@@ -4856,7 +4859,7 @@ spec:
     - description: How long to wait while another run holds the lock; 0s fails immediately with exit code 3.
       name: lockWait
       value: 10m
-    - description: How long the new binary may take until each validator signs, including migrations.
+    - description: How long a validator may take to sign with the new binary, including data migrations.
       name: readyTimeout
       value: 1h
     - description: How long a new pod may have a startup error, such as a missing image, before the run fails.
@@ -5433,8 +5436,9 @@ metadata:
     workflows.argoproj.io/description: |
       Removes the key from its current signer and verifies that the key has stopped signing. Then
       prints the height from which the new signer may sign, and waits for the new signer. The key
-      is never active in two places. First replace the private key in the validator's Secret with
-      its public key. A move between two networks takes runs in both networks.
+      is never active in two places. Before you move a key out of the validator's Secret, replace
+      the private key in that Secret with its public key. To move a key between two
+      ValidatorNetworks on the same chain, run the operation in both of them.
     workflows.argoproj.io/title: Move a validator's consensus key to another signer
   labels:
     app.kubernetes.io/name: rollcall
@@ -5457,17 +5461,17 @@ spec:
       - "true"
       name: oldIsStopped
       value: "false"
-    - description: 'For a move between networks: in for the destination, out for the source.'
+    - description: 'Direction of a move between two ValidatorNetworks: in for the destination, out for the source.'
       enum:
       - ""
       - in
       - out
       name: side
       value: ""
-    - description: In the destination network, the minimum signing height that the source printed; if unset, the node runs without the key.
+    - description: Minimum signing height that the run in the source network printed; if unset, the destination node syncs without the key.
       name: floor
       value: ""
-    - description: Member of spec.clusters to which the validator moves.
+    - description: Cluster to which the validator moves; it must be listed in spec.clusters.
       name: to
       value: ""
     - description: Name of the ValidatorNetwork; optional if the namespace has exactly one.
@@ -5837,7 +5841,7 @@ spec:
     parameters:
     - description: Name of the validator; its pod name if the validators share a StatefulSet.
       name: names
-    - description: 'With spec.keys.offline, the prepared transaction with its signatures: the validator''s name, a colon, and the JSON in base64.'
+    - description: Transaction that was signed offline (see spec.keys.offline), as the validator's name, a colon, and the transaction's JSON in base64.
       name: signedTx
       value: ""
     - description: Name of the ValidatorNetwork; optional if the namespace has exactly one.
@@ -6182,8 +6186,9 @@ metadata:
   annotations:
     workflows.argoproj.io/description: |
       Sends the unjail transaction if the validator's node is synced and its jail period has ended,
-      and verifies that the validator signs again. In a full active set it displaces an external
-      validator, but never a validator of this network. First fix the cause of the jailing.
+      and verifies that the validator signs again. Fix the cause of the jailing first. If the
+      chain's active set is full, the unjailed validator pushes another validator out of it. The
+      run refuses to unjail if that would be a validator of this network.
     workflows.argoproj.io/title: Unjail a validator whose node is synced
   labels:
     app.kubernetes.io/name: rollcall
@@ -6200,7 +6205,7 @@ spec:
     parameters:
     - description: Name of the validator; its pod name if the validators share a StatefulSet.
       name: names
-    - description: 'With spec.keys.offline, the prepared transaction with its signatures: the validator''s name, a colon, and the JSON in base64.'
+    - description: Transaction that was signed offline (see spec.keys.offline), as the validator's name, a colon, and the transaction's JSON in base64.
       name: signedTx
       value: ""
     - description: Name of the ValidatorNetwork; optional if the namespace has exactly one.
@@ -6209,7 +6214,7 @@ spec:
     - description: How long to wait while another run holds the lock; 0s fails immediately with exit code 3.
       name: lockWait
       value: 10m
-    - description: How long pods may take to become ready and synced or to terminate, including the provisioning of nodes and volumes.
+    - description: How long to wait for pods to become ready and synced, or to terminate; this includes the time to provision Kubernetes nodes and volumes.
       name: readyTimeout
       value: 10m
     - description: How long a new pod may have a startup error, such as a missing image, before the run fails.
@@ -6544,12 +6549,16 @@ kind: WorkflowTemplate
 metadata:
   annotations:
     workflows.argoproj.io/description: |
-      Stops the validator, replaces its chain data by state sync, from a snapshot archive or
-      from another validator, and verifies that it signs again. The previous data is deleted once
-      the node has executed new blocks; if the new data fails, the node returns to it. The signing
-      state is kept; a volume that has lost it gets a minimum signing height. A jailed validator
-      is unjailed if spec.safety.unjail is set. The name may also be that of a follower, such as a
-      sentry or an RPC node, unless a validator has no other connection to the chain.
+      Stops the validator, replaces its chain data, and verifies that it signs again. The new data
+      comes from state sync, from a snapshot archive, or from another validator. By default, the
+      previous data is kept until the node has executed new blocks, and is restored if the new data
+      fails. A jailed validator is unjailed if spec.safety.unjail is set.
+
+      The signing state (priv_validator_state.json) is kept. If that file is lost, Rollcall writes
+      one with a minimum signing height, so that the validator cannot sign a height twice.
+
+      You can also resync a follower, such as a sentry or an RPC node. That is refused if the
+      follower is a validator's only connection to the chain.
     workflows.argoproj.io/title: Replace a validator's chain data, and keep its signing state
   labels:
     app.kubernetes.io/name: rollcall
@@ -6572,10 +6581,10 @@ spec:
     - description: Expected SHA-256 of the archive.
       name: sha256
       value: ""
-    - description: 'On a halted chain: the validator whose chain data is copied.'
+    - description: Validator from which the chain data is copied; only for a halted chain.
       name: from
       value: ""
-    - description: If the volume cannot hold both, delete previous data that may still work before the new data works.
+    - description: Delete the previous data first if the new data does not fit beside it; a failed resync then cannot be rolled back.
       enum:
       - "false"
       - "true"
@@ -6587,19 +6596,19 @@ spec:
       - "true"
       name: keepOld
       value: "false"
-    - description: Home directory of a node that does not run rollcall-node, if its command has no --home.
+    - description: The node's home directory; needed only if the node runs without rollcall-node and its command has no --home.
       name: home
       value: ""
-    - description: User ID of a node that does not run rollcall-node, if its pod does not show it.
+    - description: The node's Unix user ID; needed only if the node runs without rollcall-node and its pod does not show the ID.
       name: runAs
       value: ""
-    - description: Confirm that the previous chain data is deleted, with the data that earlier resyncs have kept.
+    - description: Confirm the deletion of the previous chain data, and of any data that earlier resyncs have kept.
       enum:
       - "false"
       - "true"
       name: "yes"
       value: "false"
-    - description: Accept that blocks pause until a validator with a third of the voting power or more has its new data.
+    - description: Accept that the chain pauses during the resync of a validator with a third of the voting power or more.
       enum:
       - "false"
       - "true"
@@ -6611,7 +6620,7 @@ spec:
     - description: How long to wait while another run holds the lock; 0s fails immediately with exit code 3.
       name: lockWait
       value: 10m
-    - description: How long the replacement may make no progress, and how long the synced validator may take to sign.
+    - description: How long to wait if the data replacement makes no progress, and how long the validator may take to sign once it is synced.
       name: readyTimeout
       value: 10m
     - description: How long a new pod may have a startup error, such as a missing image, before the run fails.
@@ -6962,10 +6971,14 @@ kind: WorkflowTemplate
 metadata:
   annotations:
     workflows.argoproj.io/description: |
-      Proves that the chain is halted, restarts all validators together, starts the missing
-      pods, and verifies that they sign new blocks. The pods get the current pod template. With an
-      image that the template lacks, a change that was pending before the halt is reverted first.
-      No block or signing state is rolled back. A running chain is refused.
+      Checks that the chain is halted, and refuses to run if it is not. Then restarts all
+      validators together, starts any missing pods, and verifies that the validators sign new
+      blocks. No block or signing state is rolled back.
+
+      The pods get the current pod template. If you specify a new image, Rollcall also writes it
+      to the template. In that case it first reverts template edits that were made before the
+      halt and are not deployed yet, because an untested edit could keep the chain halted. The
+      plan warns about such edits; apply them again afterwards.
     workflows.argoproj.io/title: Restart all validators of a halted chain
   labels:
     app.kubernetes.io/name: rollcall
@@ -6980,7 +6993,7 @@ spec:
   archiveLogs: false
   arguments:
     parameters:
-    - description: Image with a fixed binary; if unset, the pod template keeps its image.
+    - description: Image whose binary fixes the cause of the halt; if unset, the image in the pod template is used.
       name: image
       value: ""
     - description: Name of the ValidatorNetwork; optional if the namespace has exactly one.
@@ -7354,7 +7367,7 @@ spec:
     - description: Name of the ValidatorNetwork; optional if the namespace has exactly one.
       name: network
       value: ""
-    - description: Fencing token at the time of the decision; the run exits with code 3 if another run has held the lock since.
+    - description: The lock's fencing token when the repair was chosen; the run exits with code 3 if another run has held the lock since.
       name: afterToken
       value: ""
     - description: Finish an interrupted restart, upgrade, key change or resync, and start nothing new.
@@ -7363,7 +7376,7 @@ spec:
       - "true"
       name: resume
       value: "false"
-    - description: How long pods may take to become ready and synced or to terminate, including the provisioning of nodes and volumes.
+    - description: How long to wait for pods to become ready and synced, or to terminate; this includes the time to provision Kubernetes nodes and volumes.
       name: readyTimeout
       value: 10m
     - description: How long a new pod may have a startup error, such as a missing image, before the run fails.
