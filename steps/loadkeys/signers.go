@@ -44,8 +44,7 @@ func signerKindsToRecord(
 		// Omitted: this run changes the validator's key, and records the signer when it does.
 		case validatorKeys.HasRemoteSigner && entry.LeftHeight > 0 && workload.IsReady(workloads.ByOrdinal[ordinal].Pod):
 		// Omitted: the validator has left the set, but its pod still has the private key. A rolling restart records the change.
-		case firstRun && validatorKeys.HasRemoteSigner && !entry.RemoteSigner && entry.Power > 0 &&
-			podMayHoldKey(ctx, s, ordinal, workloads.ByOrdinal[ordinal].Pod):
+		case firstRun && validatorKeys.HasRemoteSigner && mightSignLocally(ctx, s, *entry, workloads.ByOrdinal[ordinal].Pod):
 			// Omitted: the pod may still sign with a private key that was removed from the Secret.
 		case firstRun || !chain.Status(entry.State).IsEligible() || guardswitch.DisabledByTest("only-handover-changes-signer"):
 			usesRemoteSigner[ordinal] = validatorKeys.HasRemoteSigner
@@ -54,6 +53,11 @@ func signerKindsToRecord(
 		}
 	}
 	return usesRemoteSigner
+}
+
+// mightSignLocally reports whether a validator with voting power might sign with a private key that its pod has loaded.
+func mightSignLocally(ctx context.Context, s *step.Session, entry v1alpha1.RosterEntry, pod *corev1.Pod) bool {
+	return !entry.RemoteSigner && entry.Power > 0 && podMayHoldKey(ctx, s, int(entry.Ordinal), pod)
 }
 
 // hasUnrecordedSigner reports whether a validator uses a remote signer that status.roster has never recorded.

@@ -65,7 +65,7 @@ func (a *Adapter) operatorFor(validatorKeys keys.Validator) (operator, error) {
 	if op, ok := a.operators[address]; ok && reflect.DeepEqual(op.sourceKeys, validatorKeys) {
 		return op, nil
 	}
-	op, err := a.settings.deriveOperator(validatorKeys)
+	op, err := a.deriveOperator(validatorKeys)
 	if err == nil {
 		a.operators[address] = op
 	}

@@ -21,7 +21,7 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
-// pacer chooses which nodes of a rolling restart restart together (a batch). It also chooses the trial of each restart:
+// pacer chooses which nodes a rolling restart takes together (a batch). It also chooses the trial of each restart:
 // the time for which the new pod must stay ready before the next batch starts. The plan and the run use the same pacer.
 type pacer struct {
 	plan.Batcher
