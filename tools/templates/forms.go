@@ -23,8 +23,13 @@ func parseForms() (*template.Template, error) {
 	}).ParseFS(formFiles, "forms/*.yaml")
 }
 
-// indent indents each line, and removes the line breaks around the text.
+// indent indents each line that is not empty, and removes the line breaks around the text.
 func indent(spaces int, text string) string {
-	margin := strings.Repeat(" ", spaces)
-	return margin + strings.ReplaceAll(strings.Trim(text, "\n"), "\n", "\n"+margin)
+	lines := strings.Split(strings.Trim(text, "\n"), "\n")
+	for i, line := range lines {
+		if line != "" {
+			lines[i] = strings.Repeat(" ", spaces) + line
+		}
+	}
+	return strings.Join(lines, "\n")
 }

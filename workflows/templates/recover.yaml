@@ -12,7 +12,7 @@ metadata:
       Checks that the chain is halted, and refuses to run if it is not. Then restarts all
       validators together, starts any missing pods, and verifies that the validators sign new
       blocks. No block or signing state is rolled back.
-      
+
       The pods get the current pod template. If you specify a new image, Rollcall also writes it
       to the template. In that case it first reverts template edits that were made before the
       halt and are not deployed yet, because an untested edit could keep the chain halted. The

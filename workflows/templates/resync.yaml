@@ -13,10 +13,10 @@ metadata:
       comes from state sync, from a snapshot archive, or from another validator. By default, the
       previous data is kept until the node has executed new blocks, and is restored if the new data
       fails. A jailed validator is unjailed if spec.safety.unjail is set.
-      
+
       The signing state (priv_validator_state.json) is kept. If that file is lost, Rollcall writes
       one with a minimum signing height, so that the validator cannot sign a height twice.
-      
+
       You can also resync a follower, such as a sentry or an RPC node. That is refused if the
       follower is a validator's only connection to the chain.
 spec:
