@@ -126,12 +126,25 @@ func (col *Collector) surveyNodes(ctx context.Context) (*survey, error) {
 			logTail, _ = workload.LogTail(ctx, col.Clients, report.pod)
 		}
 		report.setLogAndStarting(logTail, time.Now())
-		if report.keyMismatchMessage == "" && !nodeStates.Layout.SharesSigner(o) && report.hasStartedWithoutKey(col.Network, recorded[o]) {
-			report.keyMismatchMessage = "its node has started without the private key, and needs a restart to load it"
-		}
 		return report
 	})
+	if !isHaltedForUpgrade(reports) { // the upgrade must come first, and recover would not perform it
+		for i, report := range reports {
+			o := report.ordinal
+			if report.keyMismatchMessage == "" && !nodeStates.Layout.SharesSigner(o) && report.hasStartedWithoutKey(col.Network, recorded[o]) {
+				reports[i].keyMismatchMessage = "its node has started without the private key, and needs a restart to load it"
+			}
+		}
+	}
 	return &survey{nodeStates: nodeStates, ordinals: ordinals, reports: reports, total: total, leftoversAhead: ahead}, nil
+}
+
+// isHaltedForUpgrade reports whether any node lacks the binary for an upgrade.
+func isHaltedForUpgrade(reports []nodeReport) bool {
+	return slices.ContainsFunc(reports, func(r nodeReport) bool {
+		cause, _ := r.symptom()
+		return cause == CauseMissedUpgrade
+	})
 }
 
 // mightRunWithKey reports whether a node might be running with the key that has the given address. That is possible even if
