@@ -197,8 +197,7 @@ func (w *world) lastRequest() *request {
 
 // typeCommand starts a command. It returns nil for a submission without a transaction.
 func (w *world) typeCommand(r request) (j *job) {
-	// A validator that has just missed blocks is restarted again only after it has signed some.
-	if slices.ContainsFunc(w.chain.Validators(), w.lowOnBlocks) && !w.halted() {
+	if w.shouldAwaitSignatures() {
 		w.sleep(time.Duration(w.chain.Window) * w.blockTime())
 	}
 	w.sleep(time.Second)
@@ -231,6 +230,12 @@ func (w *world) firstUnavailable() int {
 	}))
 }
 
-func (w *world) lowOnBlocks(r chainmodel.Validator) bool {
-	return r.Status == chain.Bonded && r.Missed > w.chain.MaxMissed()/4
+// shouldAwaitSignatures reports whether the user lets the validators that have just missed blocks sign some, before a
+// command restarts them again. If such a validator is still down, the wait would only get it jailed.
+func (w *world) shouldAwaitSignatures() bool {
+	low := slices.DeleteFunc(slices.Clone(w.chain.Validators()), func(r chainmodel.Validator) bool {
+		return r.Status != chain.Bonded || r.Missed <= w.chain.MaxMissed()/4
+	})
+	isDown := func(r chainmodel.Validator) bool { return !w.available(w.operatedBy(r.Operator), r.Key) }
+	return len(low) > 0 && !slices.ContainsFunc(low, isDown) && !w.halted()
 }
