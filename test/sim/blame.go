@@ -111,7 +111,7 @@ func (w *world) stopHalts(v *validator) bool {
 	if c := v.container; !c.running() || !w.chain.Votes(&c.node, time.Now()) {
 		return false
 	}
-	if !w.quorumNeeds(v, w.seemsAvailable) {
+	if !w.quorumNeeds(v, w.seemsAvailable, w.justFailedRelays()...) {
 		w.excused(w.quorumNeeds(v, w.available), invisibleFault)
 		return false
 	}
@@ -119,7 +119,7 @@ func (w *world) stopHalts(v *validator) bool {
 	return !w.excused(halted && w.recovering(v), "halt: a recovery has seen the halt before its faults were visible")
 }
 
-func (w *world) quorumNeeds(v *validator, up func(*validator, string) bool) bool {
+func (w *world) quorumNeeds(v *validator, up func(*validator, string) bool, assumedRelays ...*chainmodel.Node) bool {
 	records := w.chain.Validators()
 	with := w.quorum(records, func(other *validator, key string) bool {
 		return other.operator == v.operator && v.container.node.Key == key || up(other, key)
@@ -128,7 +128,7 @@ func (w *world) quorumNeeds(v *validator, up func(*validator, string) bool) bool
 		if other.operator == v.operator && v.elsewhere == nil {
 			return slices.ContainsFunc(w.nodesOf(v), func(node *validator) bool { return node != v && w.votes(node, key) })
 		}
-		return !w.cutOffBy(v, other) && up(other, key)
+		return !w.cutOffBy(v, other, assumedRelays...) && up(other, key)
 	})
 }
 

@@ -61,8 +61,21 @@ func (w *world) isCutOff(v *validator) bool {
 	return v.container.running() && v.container.node.Failure == "" && !slices.Contains(w.chain.Core(nil), &v.container.node)
 }
 
-// cutOffBy reports whether the stop of one validator's node separates another from the strongest group.
-func (w *world) cutOffBy(stopped, other *validator) bool {
+// cutOffBy reports whether the stop of one validator's node separates another from the strongest group. The nodes
+// in assumedRelays count as running.
+func (w *world) cutOffBy(stopped, other *validator, assumedRelays ...*chainmodel.Node) bool {
 	return w.chain.Linked != nil && other.elsewhere == nil && other.container.running() && slices.Contains(w.chain.Core(nil), &other.container.node) &&
-		!slices.Contains(w.chain.Core(&stopped.container.node), &other.container.node)
+		!slices.Contains(w.chain.CoreWith(assumedRelays, &stopped.container.node), &other.container.node)
+}
+
+// justFailedRelays returns the nodes that have failed between Rollcall's query for the peers and its effect. Unlike a
+// missing vote, a missing connection shows in the next query.
+func (w *world) justFailedRelays() (nodes []*chainmodel.Node) {
+	for _, v := range w.validators {
+		hidden := time.Now().Before(v.visibleAt) && time.Since(v.lastFault) < visibleInAPI
+		if hidden && v.container != nil && !w.relays(v) {
+			nodes = append(nodes, &v.container.node)
+		}
+	}
+	return nodes
 }

@@ -30,6 +30,18 @@ func (c *Chain) Core(without *Node) []*Node {
 	return c.core(func(n *Node) bool { return n != without && n.Failure == "" })
 }
 
+// CoreWith is Core as it would be if some failed nodes still relayed votes.
+func (c *Chain) CoreWith(failed []*Node, without *Node) []*Node {
+	assumed := *c
+	assumed.nodes = slices.Clone(c.nodes)
+	for _, n := range failed {
+		sound := *n
+		sound.Isolated, sound.Failure = false, ""
+		assumed.nodes = append(assumed.nodes, &sound)
+	}
+	return assumed.Core(without)
+}
+
 // core is Core among some nodes.
 func (c *Chain) core(relays func(*Node) bool) (core []*Node) {
 	set, seen, most := c.Set(c.Height()+1), map[*Node]bool{}, int64(-1)

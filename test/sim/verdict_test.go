@@ -1,0 +1,52 @@
+//go:build sim
+
+package sim
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/rollcall-dev/rollcall/test/history"
+	"github.com/rollcall-dev/rollcall/test/sim/chainmodel"
+)
+
+// These tests check that the verdict reports mistakes that no history shows, because Rollcall does not make them.
+
+// inWorld runs a test on a healthy network that Rollcall has adopted.
+func inWorld(t *testing.T, s history.Setup, test func(*testing.T, *world)) {
+	t.Helper()
+	require.Nil(t, playWith(t, history.History{Setup: s}, Options{Unsettled: true}).Violation) // this calls Prepare
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(history.History{Setup: s}, false)
+		w.install()
+		defer w.shutDown()
+		w.adopt()
+		test(t, w)
+	})
+}
+
+func TestTheStopOfTheLastRelayIsAViolationOnceRollcallCanKnow(t *testing.T) {
+	for name, c := range map[string]struct {
+		secondHub int
+		delay     time.Duration
+		halts     bool
+	}{
+		"the other relay has just failed":       {2, 14 * time.Millisecond, false},
+		"a query would have shown its failure":  {2, visibleInAPI, true},
+		"the node that has failed was no relay": {1, 14 * time.Millisecond, true},
+	} {
+		inWorld(t, history.Setup{}, func(t *testing.T, w *world) {
+			isHub := func(n *chainmodel.Node) bool {
+				return w.owner(n.Host).index == 1 || w.owner(n.Host).index == c.secondHub
+			}
+			w.chain.Linked = func(a, b *chainmodel.Node) bool { return isHub(a) || isHub(b) }
+			w.perform(history.Action{Kind: history.CrashNode, Validator: 2})
+			w.sleep(c.delay)
+			assert.Equal(t, c.halts, w.stopHalts(w.validators[1]), name)
+		})
+	}
+}
