@@ -212,9 +212,7 @@ func (w *world) account(produced bool) {
 	}
 	w.creditFollowers()
 	commit := w.chain.Commit(w.chain.Height())
-	attended := !w.abandoned || slices.ContainsFunc(w.jobs, func(j *job) bool { return !j.ended && !j.process.killed && !j.process.returned })
-	// The lock's TTL delays the successor of a lost process, except in an upgrade.
-	attended = attended && (!w.holderIsLost() || w.lastOperationIs(operation.Upgrade))
+	attended := w.attended()
 	for _, r := range w.chain.Validators() {
 		switch v := w.operatedBy(r.Operator); {
 		case commit.Signed(r.Key):
@@ -231,6 +229,17 @@ func (w *world) account(produced bool) {
 			}
 		}
 	}
+}
+
+// attended reports whether a process of Rollcall can act, or none has been interrupted.
+func (w *world) attended() bool {
+	// The lock's TTL delays the successor of a lost process, except in an upgrade.
+	if w.holderIsLost() && !w.lastOperationIs(operation.Upgrade) {
+		return false
+	}
+	return !w.abandoned || slices.ContainsFunc(w.jobs, func(j *job) bool {
+		return !j.ended && !j.process.killed && !j.process.returned && !j.process.lost()
+	})
 }
 
 func (w *world) lastOperationIs(name string) bool {

@@ -50,3 +50,17 @@ func TestTheStopOfTheLastRelayIsAViolationOnceRollcallCanKnow(t *testing.T) {
 		})
 	}
 }
+
+func TestAnyProcessThatCanActAttendsAnOutage(t *testing.T) {
+	inWorld(t, history.Setup{}, func(t *testing.T, w *world) {
+		lost := &job{name: "lost", process: &process{lostUntil: time.Now().Add(time.Minute)}}
+		running := &job{name: "running", process: &process{}}
+		w.abandoned, w.jobs = true, []*job{lost}
+		assert.False(t, w.attended(), "the only process is cut off")
+		w.jobs = []*job{lost, running}
+		assert.True(t, w.attended(), "another process runs")
+		w.jobs, lost.process.lostUntil = []*job{lost}, time.Now()
+		assert.True(t, w.attended(), "the process is connected again")
+		w.jobs = nil
+	})
+}
