@@ -301,9 +301,16 @@ func (w *world) checkCreated(p *corev1.Pod) {
 	case !newer || upgrading:
 	case w.rolledBack && r.job.common.Operation == "" && editOf(&p.Spec) == w.template.edits && broken(&p.Spec):
 		violate(NoJail, "a template that was rolled back")
+	case w.upgradeMayDeploy(&p.Spec):
 	case !w.mayRoll && !w.DriftRoll && !w.exposed(w.setName(v.index)) && editOf(&p.Spec) == w.template.edits:
 		violate(Proven, "a template for which no roll was requested")
 	}
+}
+
+// upgradeMayDeploy reports whether the user has written a template for the upgrade at whose height the chain is halted.
+// A repeated upgrade also gives that template to the pods that already have the new binary.
+func (w *world) upgradeMayDeploy(p *corev1.PodSpec) bool {
+	return w.haltIsPlanned() && w.lastOperationIs(operation.Upgrade) && slices.Contains(w.requested, editOf(p))
 }
 
 func onDelete(set *appsv1.StatefulSet) bool {

@@ -9,7 +9,9 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
 
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/test/history"
 	"github.com/rollcall-dev/rollcall/test/sim/chainmodel"
 )
@@ -62,5 +64,36 @@ func TestAnyProcessThatCanActAttendsAnOutage(t *testing.T) {
 		w.jobs, lost.process.lostUntil = []*job{lost}, time.Now()
 		assert.True(t, w.attended(), "the process is connected again")
 		w.jobs = nil
+	})
+}
+
+// acceptsEdit reports whether a restart may bring a new template with the same binary, although no roll was requested.
+func (w *world) acceptsEdit(requested ...int) bool {
+	pod := func(edits int) *corev1.Pod {
+		p := &corev1.Pod{Spec: corev1.PodSpec{Containers: w.containers(sharedSet, template{image: imageOf(2), edits: edits})}}
+		p.Name = w.validators[0].pod
+		return p
+	}
+	w.template.edits, w.requested = 1, requested
+	w.validators[0].restart = &restart{&job{}, pod(0), time.Now()}
+	w.checkCreated(pod(1))
+	accepted := w.Violation == nil
+	w.Violation = nil
+	return accepted
+}
+
+func TestOnlyAnUpgradeAtItsHeightDeploysARequestedTemplate(t *testing.T) {
+	inWorld(t, history.Setup{}, func(t *testing.T, w *world) {
+		w.perform(history.Action{Kind: history.Upgrade})
+		w.await("the upgrade does not start", func() bool { return w.lastOperationIs(operation.Upgrade) })
+		assert.False(t, w.acceptsEdit(1), "the chain still runs")
+		w.await("the chain does not halt", w.haltIsPlanned)
+		assert.False(t, w.acceptsEdit(), "the edit was not meant for the upgrade")
+		assert.True(t, w.acceptsEdit(1))
+	})
+	inWorld(t, history.Setup{}, func(t *testing.T, w *world) {
+		w.perform(history.Action{Kind: history.DeclareUpgrade})
+		w.await("the chain does not halt", w.haltIsPlanned)
+		assert.False(t, w.acceptsEdit(1), "no upgrade runs")
 	})
 }
