@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -244,8 +245,10 @@ func (w *world) carryOut(m message, do func(remedy.Command) bool) (changed bool)
 	return changed
 }
 
-// diagnose returns doctor's advice for a halt.
+// diagnose returns doctor's advice for a halt. The advice for a missing key begins with a task that has no typed
+// remedy, which the user carries out at once.
 func (w *world) diagnose() (advice remedy.Advice) {
+	var keyIsMissing bool
 	j := &job{work: func(ctx context.Context, s *step.Session) error {
 		if err := cmp.Or(s.FindNetwork(ctx), s.ReadNetwork(ctx)); err != nil {
 			return err
@@ -253,6 +256,7 @@ func (w *world) diagnose() (advice remedy.Advice) {
 		d, err := s.DiagnoseHalt(ctx)
 		if err == nil {
 			advice = remedy.New("%s; %s", d.Message, d.FullAdvice())
+			keyIsMissing = d.Cause == census.CauseKeyMismatch
 		}
 		return err
 	}}
@@ -260,5 +264,8 @@ func (w *world) diagnose() (advice remedy.Advice) {
 	w.await("doctor does not end", func() bool { return j.ended })
 	w.must(j.err)
 	w.tracef("> doctor: %s", advice)
+	if keyIsMissing {
+		w.do(func() { w.forEach(w.copySigningState) })
+	}
 	return advice
 }

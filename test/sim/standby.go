@@ -16,6 +16,7 @@ type standby struct {
 	heldAt   time.Time     // when the pod has last held the key
 	key      string        // that the pod has held
 	node     *chainmodel.Node
+	signed   int64 // its signing state, once the user has stopped it
 }
 
 // runStandby starts the standby of a validator that has given up its key.
@@ -40,7 +41,17 @@ func (w *world) runStandby(v *validator) {
 		w.tracef("the user stops the standby of %s", v.name)
 		w.stoppedByFault(v, 0, visibleOnChain)
 		w.chain.Stop(s.node)
-		s.node = nil
+		s.signed, s.node = s.node.Disk.Signed, nil
 		v.recordWhile(secondCopy, w.awaitsKey)
 	})
+}
+
+// copySigningState gives a volume the signing state of a stopped standby, without which rollcall-node refuses the key on a halted chain.
+func (w *world) copySigningState(v *validator) bool {
+	if v.standby.signed <= v.disk.Signed || v.standby.key != v.diskKey {
+		return false
+	}
+	w.tracef("> as advised: give %s the signing state of its standby", v.name)
+	v.disk.Signed = v.standby.signed
+	return true
 }
