@@ -149,7 +149,9 @@ build_chain() {
 	phase "building the demo chain" "first run: about 2 min"
 	stop_precompiler
 	mkdir -p out
-	go run ./test/localnet/cmd/demo-chain-binary >out/demo-chain.path
+	# Another test case may be reading the file.
+	go run ./test/localnet/cmd/demo-chain-binary >"out/demo-chain.path.$$"
+	mv "out/demo-chain.path.$$" out/demo-chain.path
 }
 
 # prepare installs Debian's packages and builds what takes long, once: it is all

@@ -41,8 +41,10 @@ type testCase struct {
 	readsDocs bool
 	// resumeDepth lets a run resume within a test function: 1 at its direct subtests, and 2 at theirs.
 	resumeDepth int
-	// beside runs the case at idle priority while the later cases run. It must tolerate long pauses.
+	// beside runs the case in a second queue, while the later cases run.
 	beside bool
+	// idle runs the case at idle priority. It must tolerate long pauses.
+	idle bool
 	// always runs the case even if it has passed.
 	always bool
 }

@@ -40,12 +40,12 @@ func cases() []testCase {
 		// The landing: 50 minutes on two cores with empty caches. Tests on API servers and chains mostly
 		// wait, but need the processor at once, so they run one case at a time.
 		{name: "prepare", tier: landing, always: true, script: "test/demo/demo.sh prepare"},
-		{name: "lint", tier: landing, beside: true, script: "make --no-print-directory lint-static"},
+		{name: "lint", tier: landing, beside: true, idle: true, script: "make --no-print-directory lint-static"},
 		{name: "make-test", tier: landing, readsDocs: true, script: "KUBERNETES=${KUBERNETES:-source} make --no-print-directory test"},
-		{name: "sim-ci", tier: landing, beside: true, script: "test/sim/run.sh ci", covers: []string{"test/sim/"}},
+		{name: "sim-ci", tier: landing, beside: true, idle: true, script: "test/sim/run.sh ci", covers: []string{"test/sim/"}},
 		{name: "unit-tools", tier: landing, readsDocs: true, tests: selection{packages: []string{"./images/...", "./test/...", "./tools/..."}}},
 		{name: "unit-image-builder", tier: landing, tests: selection{module: "images/build", packages: everything}},
-		{name: "unit-demo-chain", tier: landing, beside: true, tests: selection{module: "images/demo-chain", packages: everything}},
+		{name: "unit-demo-chain", tier: landing, beside: true, idle: true, tests: selection{module: "images/demo-chain", packages: everything}},
 		{name: "unit-argo", tier: landing, tests: selection{module: "test/argo", packages: everything}},
 		{name: "unit-cluster", tier: landing, tests: selection{module: "test/cluster", packages: everything}},
 		{name: "api", tier: landing, readsDocs: true, setup: servers, flags: "-p 2 -timeout 20m", tests: selection{
@@ -62,14 +62,15 @@ func cases() []testCase {
 		scenarios("e2e", landing, "", ""),
 
 		// The release gate: 150 minutes on two cores with warm caches, after the landing.
-		{name: "steps-disturbed", tier: gate, setup: servers, flags: "-parallel 1 -timeout 60m",
-			tests: selection{packages: steps, tags: "integration", run: gateSteps}},
-		{name: "steps-long", tier: gate, setup: servers, flags: "-parallel 1 -timeout 60m",
-			tests: selection{packages: steps, tags: "integration,long"}},
 		{name: "chain-nodes", tier: gate, setup: servers, flags: "-p 1 -parallel 3 -timeout 20m",
 			tests: selection{packages: []string{"./test/localnet/..."}, tags: "chain"}},
 		{name: "lock-sample", tier: gate, setup: servers, flags: "-timeout 20m",
 			tests: selection{packages: []string{"./test/lock"}, tags: "integration"}},
+		// The scenarios begin on the demo, which is one chain. These cases are the second chain that two cores can run.
+		{name: "steps-disturbed", tier: gate, beside: true, setup: servers, flags: "-parallel 1 -timeout 60m",
+			tests: selection{packages: steps, tags: "integration", run: gateSteps}},
+		{name: "steps-long", tier: gate, beside: true, setup: servers, flags: "-parallel 1 -timeout 60m",
+			tests: selection{packages: steps, tags: "integration,long"}},
 		scenarios("e2e-gate", gate, "LEVEL=gate", ""),
 
 		// The rest, for many hours.

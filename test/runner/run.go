@@ -155,7 +155,7 @@ func (r *run) execute(ctx context.Context, a *attempt, dir, logName string) erro
 	if j.hasTests() {
 		packageDir = j.functions[0].dir()
 	}
-	p := process{command: j.shellCommand(a.remaining), idle: j.beside, lock: lock, env: []string{
+	p := process{command: j.shellCommand(a.remaining), idle: j.idle, lock: lock, env: []string{
 		"RUN=" + j.runPattern(a.remaining),
 		"SKIP=" + skipPattern(a.earlier, a.remaining),
 		"SAMPLE=" + r.sample,

@@ -66,7 +66,7 @@ func fakeCases() []testCase {
 		{name: "silent", tier: extended, tests: fakeSelection, script: "true"},
 		{name: "empty", tier: extended, tests: selection{packages: []string{"./fake"}, tags: "misspelled"}},
 		{name: "edits", tier: extended, script: script("edits") + "; echo edited >code"},
-		{name: "idle", tier: extended, beside: true, script: "until grep -qs two out/calls; do sleep 0.05; done; echo the idle output; false"},
+		{name: "idle", tier: extended, beside: true, idle: true, script: "until grep -qs two out/calls; do sleep 0.05; done; echo the idle output; false"},
 		{name: "foreground", tier: extended, script: script("two")},
 		{name: "seeds", tier: search, script: "echo $SAMPLE >>out/calls"},
 	}
