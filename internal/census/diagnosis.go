@@ -168,7 +168,7 @@ func (r nodeReport) symptom() (cause Cause, detail string) {
 	switch {
 	case r.node == nil && nodelog.HasDoubleSignPanic(r.log):
 		return CauseDoubleSignCheck, ""
-	case r.hasUnexecutedBlock() && r.plannedUpgrade.Height == r.node.Height:
+	case r.hasReachedPlannedUpgrade():
 		return CauseMissedUpgrade, r.plannedUpgrade.Name
 	case upgrade != "":
 		return CauseMissedUpgrade, upgrade
@@ -191,7 +191,7 @@ type affectedNodes struct {
 	detail string // from the first validator that has a detail
 }
 
-// diagnose groups the nodes by state, and selects as the cause the problem that affects the most voting power.
+// diagnose groups the nodes by state, and selects one of their problems as the cause.
 func diagnose(reports []nodeReport, totalPower int64) *Diagnosis {
 	d := &Diagnosis{Total: totalPower, Groups: groupByState(reports)}
 	responding := countResponding(reports)
@@ -226,7 +226,7 @@ func diagnose(reports []nodeReport, totalPower int64) *Diagnosis {
 	if !powerAfterRestart.HasQuorum() {
 		causes = causes[:len(causes)-2]
 	}
-	worst := slices.MaxFunc(causes, func(a, b Cause) int { return cmp.Compare(affectedByCause[a].power, affectedByCause[b].power) })
+	worst := mainCause(causes, affectedByCause, reports)
 	// A wrong app hash also becomes the cause in two more cases:
 	//   - The worst problem is a lack of peers. The diverged node might be the only peer of the affected nodes, and the
 	//     usual advice, a restart, cannot repair a diverged node.
@@ -257,6 +257,16 @@ func diagnose(reports []nodeReport, totalPower int64) *Diagnosis {
 			remedy.FixTemplate.WithText("revert a pod template that has not produced a block yet")), remedy.Recover()
 	}
 	return d
+}
+
+// mainCause returns the cause that affects the most voting power. An upgrade at which the chain is halted comes first,
+// because every repaired node would stop there too, and because recover cannot perform an upgrade.
+func mainCause(causes []Cause, affectedByCause map[Cause]affectedNodes, reports []nodeReport) Cause {
+	if i := slices.IndexFunc(reports, func(report nodeReport) bool { return report.awaitsUpgrade }); i >= 0 {
+		cause, _ := reports[i].symptom()
+		return cause
+	}
+	return slices.MaxFunc(causes, func(a, b Cause) int { return cmp.Compare(affectedByCause[a].power, affectedByCause[b].power) })
 }
 
 // groupByState groups the nodes by their state. The group with the most voting power comes first.

@@ -160,3 +160,35 @@ func TestAnAppHashSplitIsRepairedByACopy(t *testing.T) {
 		require.Equal(t, "kubectl rollcall "+want, diagnose(reports, 100*int64(len(reports))).Command.String())
 	}
 }
+
+// Only v-0 shows the planned halt. The other validators have more voting power, and crash.
+func TestAnUpgradeAtWhichTheChainIsHaltedIsTheCause(t *testing.T) {
+	t.Parallel()
+	const needed, haltHeight = `UPGRADE "v2" NEEDED at height: 50`, "halt per configuration height 50 time 0"
+	declared := []v1alpha1.UpgradeSpec{{Name: "v2", HaltHeight: 50}}
+	for name, c := range map[string]struct {
+		log      string
+		declared []v1alpha1.UpgradeSpec
+		height   int64
+		recorded []v1alpha1.UpgradeStatus
+		command  string
+	}{
+		"an x/upgrade plan":               {log: needed, height: 40, command: "upgrade IMAGE"},
+		"a declared halt height":          {log: haltHeight, declared: declared, command: "upgrade"},
+		"another halt height":             {log: haltHeight, command: "recover --image IMAGE"},
+		"a plan that the chain passed":    {log: needed, height: 51, command: "recover --image IMAGE"},
+		"a plan that Rollcall applied":    {log: needed, recorded: []v1alpha1.UpgradeStatus{{Name: "v2", Height: 50, Applied: true}}, command: "recover --image IMAGE"},
+		"a plan after an applied upgrade": {log: needed, recorded: []v1alpha1.UpgradeStatus{{Name: "v1", Height: 20, Applied: true}}, command: "upgrade IMAGE"},
+		"an old binary on upgraded data":  {log: "upgrade handler is missing for v2 upgrade plan", command: "recover --image IMAGE"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			k, _ := downNetwork(4, nodeContainer(0, "panic: nil map"))
+			k.Workload.(fakeWorkloads).units.ByOrdinal[0].Pod.Status = nodeContainer(0, c.log)
+			k.Network.Spec.Upgrades, k.Network.Status.Height, k.Network.Status.Upgrades = c.declared, c.height, c.recorded
+			d, err := k.DiagnoseHalt(t.Context())
+			require.NoError(t, err)
+			require.Equal(t, "kubectl rollcall "+c.command, d.Command.String(), d.Message)
+		})
+	}
+}

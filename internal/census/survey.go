@@ -34,6 +34,7 @@ type nodeReport struct {
 	inspection         chain.NodeInspection // the height and app hash of its application, and its consensus state
 	divergence         string               // how its app hash differs from the chain's; empty if it does not
 	plannedUpgrade     chain.Upgrade        // the x/upgrade plan; queried only if the node has not executed its last block
+	awaitsUpgrade      bool                 // it has stopped for the upgrade at which the chain is halted
 	starting           bool                 // its process runs and shows no sign of failing, but does not answer RPC yet
 	hasPreResetData    bool                 // its data is from before a chain reset
 	keyRemoved         bool                 // an unfinished move to another signer has removed its key
@@ -113,9 +114,6 @@ func (col *Collector) surveyNodes(ctx context.Context) (*survey, error) {
 		if status, responds := nodes[o]; responds {
 			report.node = &status
 		}
-		if !report.mightRunWithKey(recorded[o].Address) {
-			report.keyMismatchMessage = describeKeyMismatch(recorded[o])
-		}
 		if upgrader, ok := col.Adapter.(chain.UpgradePlanReporter); ok && report.hasUnexecutedBlock() {
 			report.plannedUpgrade, _ = upgrader.PlannedUpgradeAt(ctx, col.endpoint(o)) // if this fails, the log may still name the upgrade
 		}
@@ -126,25 +124,52 @@ func (col *Collector) surveyNodes(ctx context.Context) (*survey, error) {
 			logTail, _ = workload.LogTail(ctx, col.Clients, report.pod)
 		}
 		report.setLogAndStarting(logTail, time.Now())
+		report.keyMismatchMessage = report.describeMissingKey(col.Network, recorded[o], nodeStates.Layout.SharesSigner(o))
 		return report
 	})
-	if !isHaltedForUpgrade(reports) { // the upgrade must come first, and recover would not perform it
-		for i, report := range reports {
-			o := report.ordinal
-			if report.keyMismatchMessage == "" && !nodeStates.Layout.SharesSigner(o) && report.hasStartedWithoutKey(col.Network, recorded[o]) {
-				reports[i].keyMismatchMessage = "its node has started without the private key, and needs a restart to load it"
-			}
-		}
-	}
+	markUpgradeHalt(col.Network, reports)
 	return &survey{nodeStates: nodeStates, ordinals: ordinals, reports: reports, total: total, leftoversAhead: ahead}, nil
 }
 
-// isHaltedForUpgrade reports whether any node lacks the binary for an upgrade.
-func isHaltedForUpgrade(reports []nodeReport) bool {
-	return slices.ContainsFunc(reports, func(r nodeReport) bool {
-		cause, _ := r.symptom()
-		return cause == CauseMissedUpgrade
-	})
+// markUpgradeHalt sets awaitsUpgrade on the validators that have stopped for an upgrade which Rollcall has not started,
+// and which the chain has not passed. A node that has missed an earlier upgrade is only behind.
+func markUpgradeHalt(vnet *v1alpha1.ValidatorNetwork, reports []nodeReport) {
+	chainHeight := vnet.Status.Height // the nodes that are further may all have crashed
+	for _, report := range reports {
+		chainHeight = max(chainHeight, report.state().Height)
+	}
+	for i, report := range reports {
+		height := report.upgradeHeight(vnet)
+		started := slices.ContainsFunc(vnet.Status.Upgrades, func(u v1alpha1.UpgradeStatus) bool { return u.Height >= height })
+		reports[i].awaitsUpgrade = height > 0 && height >= chainHeight && !started && report.power > 0
+	}
+}
+
+// upgradeHeight returns the height at which a node has stopped for an x/upgrade plan or an entry of spec.upgrades; 0 if
+// it has not, or if the height is unknown.
+func (r nodeReport) upgradeHeight(vnet *v1alpha1.ValidatorNetwork) int64 {
+	cause, _ := r.symptom()
+	loggedHeight := nodelog.LastMessage(r.log, nodelog.UpgradeNeeded, nodelog.HaltReached).Height
+	switch {
+	case cause == CauseMissedUpgrade && r.hasReachedPlannedUpgrade():
+		return r.plannedUpgrade.Height
+	case cause == CauseMissedUpgrade, cause == CauseHaltHeight && declaresHalt(vnet, loggedHeight):
+		return loggedHeight
+	}
+	return 0
+}
+
+// describeMissingKey returns why a node lacks the key of its validator; empty if it might have that key.
+func (r nodeReport) describeMissingKey(vnet *v1alpha1.ValidatorNetwork, entry v1alpha1.RosterEntry, sharesSigner bool) string {
+	switch {
+	case r.mightRunWithKey(entry.Address):
+		return ""
+	case describeKeyMismatch(entry) != "":
+		return describeKeyMismatch(entry)
+	case !sharesSigner && r.hasStartedWithoutKey(vnet, entry):
+		return "its node has started without the private key, and needs a restart to load it"
+	}
+	return ""
 }
 
 // mightRunWithKey reports whether a node might be running with the key that has the given address. That is possible even if
@@ -210,6 +235,11 @@ func runningSince(pod *corev1.Pod) (time.Time, bool) {
 // hasUnexecutedBlock reports whether the node has a block that its application has not committed.
 func (r nodeReport) hasUnexecutedBlock() bool {
 	return r.node != nil && r.inspection.Height > 0 && r.inspection.Height < r.node.Height
+}
+
+// hasReachedPlannedUpgrade reports whether the block that the node has not executed is that of the x/upgrade plan.
+func (r nodeReport) hasReachedPlannedUpgrade() bool {
+	return r.hasUnexecutedBlock() && r.plannedUpgrade.Height == r.node.Height
 }
 
 // votingPower returns the power of this network's validators by ordinal, and the power of the whole set. If no
