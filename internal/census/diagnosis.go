@@ -12,6 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
+	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -40,6 +41,7 @@ const (
 	CauseStuckRound      Cause = "StuckRound"      // consensus does not leave the prevote step
 	CauseDoubleSignCheck Cause = "DoubleSignCheck" // double_sign_check_height keeps nodes from starting
 	CauseKeyMismatch     Cause = "KeyMismatch"     // a node does not have the key that is staked
+	CauseStartRefused    Cause = "StartRefused"    // rollcall-node refuses to run the chain binary
 	CauseStarting        Cause = "Starting"        // the nodes run, but do not serve RPC yet
 	CauseUnknown         Cause = "Unknown"         // no fault is visible
 )
@@ -155,11 +157,20 @@ func (r nodeReport) problem(respondingCount int) (cause Cause, detail string) {
 		return CauseStarting, ""
 	case workload.IsReady(r.pod): // no problem is visible
 	case workload.LastExit(r.pod) != nil && !workload.IsKubernetesNodeLost(r.pod):
-		return CauseBinaryFails, workload.StartupProblem(r.pod)
+		return r.exitCause()
 	default:
 		return CauseTooLittlePower, workload.StartupProblem(r.pod)
 	}
 	return "", ""
+}
+
+// exitCause returns the cause for a node whose container has exited without a known message.
+func (r nodeReport) exitCause() (cause Cause, detail string) {
+	exit := workload.LastExit(r.pod)
+	if fault.Code(exit.ExitCode) == fault.Refused && nodepod.UsesWrapper(workload.NodeContainer(r.pod)) {
+		return CauseStartRefused, nodelog.CrashCause(cmp.Or(exit.Message, r.log))
+	}
+	return CauseBinaryFails, workload.StartupProblem(r.pod)
 }
 
 // symptom returns the cause that a node's state or log shows; empty if there is none.
@@ -214,6 +225,7 @@ func diagnose(reports []nodeReport, totalPower int64) *Diagnosis {
 		CauseAppHash,
 		CauseDoubleSignCheck,
 		CauseKeyMismatch,
+		CauseStartRefused,
 		CauseBinaryFails,
 		CauseTooLittlePower,
 		CauseNoPeers,
@@ -292,7 +304,7 @@ func (d *Diagnosis) setCauseWithRepairAdvice(cause Cause, affectedByCause map[Ca
 	case CauseBinaryFails:
 		d.adviseDataRepair(reports, affected.names)
 	case CauseNoPeers:
-		d.adviseFixingOnlyPeer(affectedByCause[CauseBinaryFails].names)
+		d.adviseFixingOnlyPeer(slices.Concat(affectedByCause[CauseBinaryFails].names, affectedByCause[CauseStartRefused].names))
 	}
 }
 
@@ -360,6 +372,12 @@ func (d *Diagnosis) setCause(cause Cause, affected affectedNodes) {
 		problem = "the staked key is missing"
 		d.Remedy = remedy.New("stop any other process that has the key and give the node its priv_validator_state.json, %s, then restart the nodes",
 			remedy.RestoreKey.WithText("restore the key in the Secret"))
+		d.Command = remedy.Recover()
+	case CauseStartRefused:
+		problem = "rollcall-node refuses to start the chain binary"
+		d.Remedy = remedy.New("%s; if the key has signed without this volume, stop any other process that has the key and %s; then restart the nodes",
+			remedy.FixNode.WithText("follow the advice at the end of the node's log"),
+			remedy.RestoreData.WithText("put the last signer's priv_validator_state.json on the volume"))
 		d.Command = remedy.Recover()
 	case CauseDoubleSignCheck:
 		problem = "double_sign_check_height stops the node at its own signature"

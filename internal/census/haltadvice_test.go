@@ -192,3 +192,27 @@ func TestAnUpgradeAtWhichTheChainIsHaltedIsTheCause(t *testing.T) {
 		})
 	}
 }
+
+func TestARefusalOfRollcallNodeIsNoFailureOfTheChainBinary(t *testing.T) {
+	t.Parallel()
+	const refusal = "rollcall-node: refusing to start v-0: consensus key A signed block 9"
+	for name, c := range map[string]struct {
+		command string
+		code    fault.Code
+		cause   Cause
+	}{
+		"a refusal":                       {"/bin/rollcall-node", fault.Refused, CauseStartRefused},
+		"another exit code":               {"/bin/rollcall-node", 1, CauseBinaryFails},
+		"the same code of a chain binary": {"simd", fault.Refused, CauseBinaryFails},
+	} {
+		status := nodeContainer(0, refusal)
+		status.ContainerStatuses[0].LastTerminationState.Terminated.ExitCode = int32(c.code)
+		k, _ := downNetwork(1, status)
+		k.Workload.(fakeWorkloads).units.ByOrdinal[0].Pod.Spec.Containers[0].Command = []string{c.command}
+		d, err := k.DiagnoseHalt(t.Context())
+		require.NoError(t, err)
+		require.Equal(t, c.cause, d.Cause, name)
+		require.Contains(t, d.Message, refusal, name)
+		require.Equal(t, c.cause == CauseBinaryFails, strings.Contains(d.FullAdvice().String(), "image"), name)
+	}
+}
