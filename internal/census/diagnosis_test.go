@@ -113,3 +113,16 @@ func TestANodeThatHasStartedWithoutItsKey(t *testing.T) {
 	require.False(t, keyless.hasStartedWithoutKey(vnet, inHandover), "the key was removed on purpose")
 	require.False(t, keyless.hasStartedWithoutKey(&v1alpha1.ValidatorNetwork{}, entry), "the roster may lack the remote signer")
 }
+
+func TestANodeThatRunsWithAnotherKeyThanItsSecretHolds(t *testing.T) {
+	t.Parallel()
+	describe := func(address string, pending *v1alpha1.Transition) string {
+		entry := v1alpha1.RosterEntry{Address: "A", State: "Bonded", Power: 100, Transition: pending}
+		return nodeReport{node: &chain.Node{Address: address}}.describeMissingKey(&v1alpha1.ValidatorNetwork{}, entry, false)
+	}
+
+	require.Equal(t, "its node runs with consensus key B instead of A", describe("B", nil))
+	require.Empty(t, describe("A", nil))
+	require.Empty(t, describe("", nil), "the node does not report its key")
+	require.Empty(t, describe("B", &v1alpha1.Transition{Kind: v1alpha1.TransitionRotate}), "the key changes on purpose")
+}

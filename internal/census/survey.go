@@ -3,6 +3,7 @@ package census
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -168,6 +169,8 @@ func (r nodeReport) describeMissingKey(vnet *v1alpha1.ValidatorNetwork, entry v1
 		return describeKeyMismatch(entry)
 	case !sharesSigner && r.hasStartedWithoutKey(vnet, entry):
 		return "its node has started without the private key, and needs a restart to load it"
+	case r.node != nil && dependsOnSecret(entry) && !transition.TraitsOf(entry.Transition).ChangesKey:
+		return fmt.Sprintf("its node runs with consensus key %s instead of %s", r.node.Address, entry.Address)
 	}
 	return ""
 }
