@@ -65,7 +65,9 @@ type FindingSubject struct {
 	Pod     *corev1.Pod   // may be nil
 	Halted  bool          // whether the chain is halted
 
-	entry v1alpha1.RosterEntry // the validator's entry in status.roster; set only for ReasonKeyMismatch
+	// These fields are set only for ReasonKeyMismatch.
+	entry             v1alpha1.RosterEntry // the validator's entry in status.roster
+	runsWithSecretKey bool                 // the node is known to have loaded the key that its Secret holds
 }
 
 // Finding combines a health verdict with the advice for its reason.

@@ -22,7 +22,9 @@ func (c *Census) KeyFinding(vnet *v1alpha1.ValidatorNetwork, validator Validator
 	if validator.KeyMismatch == "" {
 		return Finding{}, false
 	}
-	return c.FindingSubject(vnet, validator).KeyFinding(updatedRosterEntry(vnet, validator))
+	subject := c.FindingSubject(vnet, validator)
+	subject.runsWithSecretKey = validator.Node != nil && validator.Node.Address == validator.KeyMismatch
+	return subject.KeyFinding(updatedRosterEntry(vnet, validator))
 }
 
 // KeyFindings returns the findings of all validators whose Secret holds the wrong key.
@@ -71,6 +73,10 @@ func recommendKeyRestore(subject FindingSubject) Recommendation {
 		// this network's node is allowed to sign.
 		undo = remedy.UseTemporaryKey.WithText("restore the temporary key in the Secret")
 		finish = remedy.Handover(subject.name()).WithParameter(operation.ParamSide, "in").WithParameter(operation.ParamMinSigningHeight, "HEIGHT")
+		if subject.runsWithSecretKey { // once the node has signed, its volume refuses the temporary key
+			return Recommendation{remedy.New("the node already runs with that key; if the source network has not released the key, %s and delete the pod; "+
+				"otherwise keep the Secret, and finish the move while the chain runs", undo), finish}
+		}
 	case subject.entry.KeyMismatch == SecretPublicOnly:
 		finish = remedy.Handover(subject.name())
 	}

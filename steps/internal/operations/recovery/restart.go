@@ -14,6 +14,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
@@ -53,12 +54,20 @@ func planTransitions(
 	return batch, nil
 }
 
-// validatorsToRestart returns the validators that a recovery restarts. It leaves out two kinds of validators, because
-// their next pod could not start, and the chain might resume without them:
+// validatorsToRestart returns the validators that a recovery restarts. It leaves out these validators, because their
+// next pod could not start, and the chain might resume without them:
+//   - a validator whose node runs with a key that no handover has accepted
 //   - a validator that is being removed, and whose keys were destroyed
 //   - a jailed validator whose private key was removed
 func validatorsToRestart(ctx context.Context, session *step.Session, nodeStates *workload.NodeStates) roster.Ordinals {
 	return slices.DeleteFunc(plan.NodesToRecover(session.Network, nodeStates, session.DesiredValidators), func(o int) bool {
+		if runsWithUnacceptedKey(ctx, session, o) {
+			name := session.Layout.Name(o)
+			handover := remedy.Handover(name).WithParameter(operation.ParamSide, "in").WithParameter(operation.ParamMinSigningHeight, "HEIGHT")
+			session.Log.Warn(remedy.New("%s is not restarted, because its node runs with a key that no handover has accepted; "+
+				"once the chain runs, finish the move with that key in the Secret (%s), then run: %s", name, handover, remedy.Roll(name)).String())
+			return true
+		}
 		rosterEntry := network.RosterEntryOf(session.Network, o)
 		leaving := !session.DesiredNodes().Has(o) && chain.Status(rosterEntry.State).IsStaked()
 		jailed := chain.Status(rosterEntry.State) == chain.Jailed && !plan.WasInConsensusSet(*rosterEntry) && !rosterEntry.RemoteSigner
@@ -74,6 +83,17 @@ func validatorsToRestart(ctx context.Context, session *step.Session, nodeStates 
 		}
 		return keyless
 	})
+}
+
+// runsWithUnacceptedKey reports whether a validator that awaits its key from another network has loaded that key early.
+// Its next pod could double-sign with that key, and its volume refuses the temporary key.
+func runsWithUnacceptedKey(ctx context.Context, session *step.Session, ordinal int) bool {
+	if !plan.IsAwaitingKey(session.Network, ordinal) {
+		return false
+	}
+	temporaryKey := network.RosterEntryOf(session.Network, ordinal).Address
+	nodes, _ := session.QueryNodeStatus(ctx, []int{ordinal}) // a node that does not respond is restarted like any other
+	return temporaryKey != "" && !nodes[ordinal].MightUseKey(temporaryKey)
 }
 
 // recordAndRestart records the transitions of a chain whose halt has just been proven, replaces their pods
