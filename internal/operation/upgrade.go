@@ -37,9 +37,10 @@ watcher or the reconcile CronJob still carries out the upgrade.`,
 	Command: Command{
 		Name: Upgrade, Argument: ParamImage, ArgsUsage: "[IMAGE]", ExclusiveFlags: []string{"height", "halt-height"},
 		Notes: `Normally only the image of the pods changes. Other edits of the pod template that are not
-deployed yet are reverted, because an untested edit could keep the chain halted. To deploy
-such edits with the upgrade, put the new image in the pod template too. If you omit IMAGE,
-the pods get the pod template as it is.`,
+deployed yet are reverted, because an untested edit could keep the chain halted. An edit that
+an unfinished roll has already proven on a working pod is kept. To deploy other edits with
+the upgrade, put the new image in the pod template too. If you omit IMAGE, the pods get the
+pod template as it is.`,
 		Example: `  kubectl rollcall upgrade registry.example.com/chain:v2
   kubectl rollcall upgrade registry.example.com/chain:v2 --propose v2   # on your own testnet
   kubectl rollcall upgrade registry.example.com/chain:v2.0.1 --halt-height 48000
