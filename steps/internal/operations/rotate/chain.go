@@ -7,9 +7,11 @@ import (
 	"time"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/guardswitch"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -22,6 +24,9 @@ import (
 // This file changes a validator's consensus key on the chain. The rotation is already recorded in the
 // ValidatorNetwork's status as a pending Transition, with the old key in FromKey and the new key in ToKey.
 
+// lastBlockOfOldKey describes the wait between a rotation's transaction and the restart of the pod.
+const lastBlockOfOldKey = "the old key's last block"
+
 // changeOnChain registers the new key of a pending rotation with the chain, and returns once the old key has signed its
 // last block. timeout bounds the wait for that block. With a remote signer it also waits until the user has swapped the
 // signers.
@@ -31,19 +36,23 @@ func (rot *rotation) changeOnChain(ctx context.Context, ordinal int, timeout ste
 	if err := staking.AwaitTx(ctx, rot.session, ordinal); err != nil {
 		return "", err
 	}
+	var receipt chain.Receipt
 	if !rot.chainHasNewKey(ctx, ordinal) {
-		receipt, err := rot.sendOrAbandon(ctx, ordinal)
+		receipt, err = rot.sendOrAbandon(ctx, ordinal)
 		if err != nil || rot.PendingTransition(ordinal) == nil {
 			return "", err
 		}
-		if receipt.Sent {
-			message = fmt.Sprintf("%s signs with key %s from height %d", displayName, pending.ToKey, receipt.Effective)
-			rot.session.RecordEvent(ctx, network.EventNormal, "KeyRotated",
-				fmt.Sprintf("%s: the chain uses consensus key %s from height %d (transaction %s)", displayName, pending.ToKey, receipt.Effective, receipt.Hash))
-			if err := rot.awaitHeight(ctx, "the old key's last block", receipt.Effective-1, timeout); err != nil {
-				return "", err
-			}
-		}
+	}
+	if receipt.Sent {
+		message = fmt.Sprintf("%s signs with key %s from height %d", displayName, pending.ToKey, receipt.Effective)
+		rot.session.RecordEvent(ctx, network.EventNormal, "KeyRotated",
+			fmt.Sprintf("%s: the chain uses consensus key %s from height %d (transaction %s)", displayName, pending.ToKey, receipt.Effective, receipt.Hash))
+		err = rot.awaitHeight(ctx, lastBlockOfOldKey, receipt.Effective-1, timeout)
+	} else {
+		err = rot.awaitSetWithoutOldKey(ctx, ordinal, timeout)
+	}
+	if err != nil {
+		return "", err
 	}
 	if err := rot.recordRotated(ctx, ordinal); err != nil {
 		return "", err
@@ -230,6 +239,30 @@ func (rot *rotation) awaitHeight(ctx context.Context, description string, height
 			}
 		}
 		return step.Waitingf("block %d", height), nil
+	})
+}
+
+// awaitSetWithoutOldKey waits for the old key's last block if an earlier run has sent the transaction, so that its height
+// is unknown. The staking record has the new key one block before the old key has finished signing. If the pod were
+// deleted then, and the chain needed its vote, no process could ever sign that block.
+//
+// The wait ends if the pod from before the rotation is gone or unready, because only the restart can then make the validator sign.
+func (rot *rotation) awaitSetWithoutOldKey(ctx context.Context, ordinal int, timeout step.WaitLimit) error {
+	pending := rot.PendingTransition(ordinal)
+	return rot.session.WaitOnBlocks(ctx, lastBlockOfOldKey, timeout, time.Second, func(ctx context.Context, _ *step.BlockMonitor) (step.PollResult, error) {
+		workloads, err := rot.session.Workload.List(ctx)
+		if err != nil {
+			return step.PollResult{}, err
+		}
+		if state := workloads.ByOrdinal[ordinal]; !gate.OldPodStillExists(state, pending) || !workload.IsReady(state.Pod) {
+			return step.Done(), nil
+		}
+		observed, err := rot.session.TakeCensus(ctx, census.Options{DesiredValidators: rot.session.DesiredValidators, UseNextBlockSet: true})
+		if err != nil {
+			return step.PollResult{}, err
+		}
+		_, needsOldKey := observed.ConsensusSet.Find(pending.FromKey)
+		return step.DoneIf(!needsOldKey || pending.FromKey == pending.ToKey, fmt.Sprintf("block %d", observed.ConsensusSet.Height)), nil
 	})
 }
 
