@@ -320,8 +320,7 @@ func (p *prover) checkPods(ctx context.Context, nodeStates *workload.NodeStates)
 			}
 		}
 		if p.needsUpgrade(record, nodeState) {
-			return step.Failed(fault.New(fault.TimedOut, "%w: %s has halted for an upgrade", ErrInconclusive, nodeStates.Layout.DisplayName(ordinal)).
-				WithAdvice("%s", p.upgradeAdvice(nodeState))), nil
+			return step.Failed(p.haltedForUpgradeError(ordinal, nodeState)), nil
 		}
 		if p.lacksPrivateKey(ctx, ordinal, nodeState.Pod) {
 			return step.Failed(fault.New(fault.TimedOut, "the new pod of %s cannot sign",

@@ -157,6 +157,28 @@ func (r *Runner) CheckNoUpgradeMissed(ctx context.Context, snapshot *census.Cens
 	return nil
 }
 
+// haltedForUpgradeError returns the error that ends the wait for a node that has halted for an upgrade.
+//
+// The upgrade operation deploys only the latest upgrade, so it cannot help a node that has halted for an earlier one.
+// That node needs a resync. Its transition is stalled, because a resync takes over a key change only then.
+func (r *Runner) haltedForUpgradeError(ordinal int, nodeState workload.NodeState) error {
+	vnet := r.session.Network
+	halted := fault.New(fault.TimedOut, "%w: %s has halted for an upgrade", ErrInconclusive, r.session.Layout.DisplayName(ordinal))
+	var latestHeight int64
+	for _, record := range vnet.Status.Upgrades {
+		latestHeight = max(latestHeight, record.Height)
+	}
+	superseded := slices.DeleteFunc(slices.Clone(vnet.Spec.Upgrades), func(entry v1alpha1.UpgradeSpec) bool {
+		record := network.UpgradeRecord(vnet, entry.Name)
+		return record == nil || record.Height == latestHeight
+	})
+	if !HasExitedForUpgrade(nodeState.Pod, superseded) {
+		return halted.WithAdvice("%s", r.upgradeAdvice(nodeState))
+	}
+	return step.NeedsUser(roster.Ordinals{ordinal},
+		halted.Because("the chain has been upgraded again since").WithAdvice("%s", r.predatesUpgradeAdvice(ordinal, latestHeight)))
+}
+
 // upgradeAdvice is the next step for a node that has halted for an upgrade.
 func (r *Runner) upgradeAdvice(nodeState workload.NodeState) remedy.Advice {
 	if condition := r.upgradeUnpreparedCondition(); condition != nil {

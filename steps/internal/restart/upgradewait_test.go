@@ -1,6 +1,7 @@
 package restart
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -51,6 +52,26 @@ func TestOnlyAPodFromBeforeAnUpgradeStraggles(t *testing.T) {
 	pod := &corev1.Pod{Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{State: corev1.ContainerState{Terminated: exit}}}}}
 	require.True(t, g.lagsBehindUpgrade(workload.NodeState{Pod: pod, PodRevision: "before"}))
 	require.False(t, g.lagsBehindUpgrade(workload.NodeState{Pod: pod, PodRevision: "wrong image"}), "a rollback is its remedy")
+}
+
+func TestOnlyANodeThatHasHaltedForASupersededUpgradeNeedsAResync(t *testing.T) {
+	t.Parallel()
+	for upgrade, needsResync := range map[string]bool{"v2": true, "v3": false, "v4": false} {
+		steptest.Run(t, upgrade, func(t *testing.T, f *steptest.Fake) {
+			f.Network.Spec.Upgrades = []v1alpha1.UpgradeSpec{{Name: "v2"}, {Name: "v3"}, {Name: "v4"}}
+			f.Network.Status.Upgrades = []v1alpha1.UpgradeStatus{{Name: "v2", Height: 50}, {Name: "v3", Height: 90}}
+			f.RecordRestart(0)
+			exit := &corev1.ContainerStateTerminated{Message: `UPGRADE "` + upgrade + `" NEEDED at height: 50: `}
+			pod := &corev1.Pod{Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{State: corev1.ContainerState{Terminated: exit}}}}}
+			s := f.Session(t)
+			runner := New(s, steptest.DefaultTimeouts)
+
+			err := s.StoreStalls(t.Context(), runner.haltedForUpgradeError(0, workload.NodeState{Pod: pod}))
+			require.ErrorIs(t, err, ErrInconclusive)
+			require.Equal(t, needsResync, runner.PendingTransition(0).Stalled != "")
+			require.Equal(t, needsResync, strings.Contains(err.Error(), "rollcall resync"), "%v", err)
+		})
+	}
 }
 
 func TestTheHintForANodeThatHasHaltedForAnUpgrade(t *testing.T) {
