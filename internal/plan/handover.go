@@ -12,6 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/remedy/edit"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
@@ -151,9 +152,9 @@ func MakeIncomingHandover(layout roster.Layout, handover KeyHandover, id chain.I
 	}
 }
 
-// checkDowntime returns an error if stopping a signing validator for downtimeBlocks would halt the chain or get the
-// validator jailed. missableBlocks is negative if it is unknown. activity names the operation in messages, such as "a
-// handover".
+// checkDowntime returns an error if stopping a signing validator for downtimeBlocks would halt the chain, span a halt
+// height, or get the validator jailed. missableBlocks is negative if it is unknown. activity names the operation in
+// messages, such as "a handover".
 func checkDowntime(
 	vnet *v1alpha1.ValidatorNetwork, observed *census.Census, validator *census.Validator, missableBlocks, downtimeBlocks int64, activity string,
 ) error {
@@ -161,6 +162,14 @@ func checkDowntime(
 		return fault.New(fault.Refused, "%s for %s cannot start while the chain is halted at height %d",
 			activity, observed.DisplayName(validator.Ordinal), observed.Height).
 			WithAdvice("find the cause with: %s", remedy.Doctor())
+	}
+	// This also applies to a halt height that was abandoned. A node that already has the upgrade's image diverges there,
+	// and the quorum check below has counted on its vote.
+	if height := NextHaltHeight(vnet, observed.Height+1); height > 0 && height <= observed.Height+downtimeBlocks {
+		return fault.New(fault.Refused, "%s for %s takes at least %d blocks, and spec.upgrades has halt height %d, which is %s away",
+			activity, observed.DisplayName(validator.Ordinal), downtimeBlocks, height, CountNoun(int(height-observed.Height), "block")).
+			WithAdvice("%s, then %s; if that upgrade was cancelled, %s: %s", remedy.Wait.WithText("wait until the chain has passed that height"),
+				remedy.RunAgain, remedy.RemoveUpgrade.WithText("remove its entry from spec.upgrades"), edit.Network(vnet))
 	}
 	_, waitFor, err := NextRestart(vnet, observed, roster.Ordinals{validator.Ordinal}, 1)
 	if err != nil {

@@ -48,6 +48,16 @@ func TestWhoseKeyMayBeHandedOver(t *testing.T) {
 	}
 }
 
+func TestADowntimeMustNotSpanAHaltHeight(t *testing.T) {
+	t.Parallel()
+	for blocksAway, isRefused := range map[int64]bool{0: false, 1: true, 30: true, 31: false} {
+		n, observed := network(), running(4).serving().Census
+		n.Spec.Upgrades = append(n.Spec.Upgrades, plan.HaltHeightUpgradeSpec(observed.Height+blocksAway, "chain:fork"))
+		_, err := plan.MakeHandover(n, observed, plan.KeyHandover{Ordinal: 1}, plan.PreviousSigner{MissableBlocks: 100})
+		require.Equal(t, isRefused, fault.HasCode(err, fault.Refused), "%d blocks away: %v", blocksAway, err)
+	}
+}
+
 func TestAStakeThatAnotherNetworkHasIsLeftAlone(t *testing.T) {
 	t.Parallel()
 	f := running(4).add(4, chain.Moved)
