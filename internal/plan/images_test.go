@@ -92,3 +92,41 @@ func TestNoRestartLiftsAPinThatAnotherPodNeeds(t *testing.T) {
 		require.Equal(t, c.refused, plan.CheckRevision(n, u, 0, c.revision, chain.Upgrade{}) != nil, name)
 	}
 }
+
+func TestOnlyAStakedValidatorStartsWithAnImageFromBeforeAnUpgrade(t *testing.T) {
+	t.Parallel()
+	for status, refused := range map[chain.Status]bool{chain.Unstaked: true, chain.Unstaking: true, chain.Bonded: false, chain.Jailed: false, chain.Moved: false} {
+		n := network()
+		n.Status.Roster = []v1alpha1.RosterEntry{{Ordinal: 1, State: v1alpha1.BondState(status)}}
+		n.Status.Upgrades = []v1alpha1.UpgradeStatus{{Name: "second", Applied: true, PreviousImages: []string{"v1"}}}
+		u := &workload.NodeStates{Layout: roster.LayoutOf(n), CopySourceImage: "v2", ByOrdinal: map[int]workload.NodeState{0: unitWith("v2", "a"), 1: {TemplateImage: "v1"}}}
+		require.Equal(t, refused, plan.CheckStatefulSetsMayStart(n, u, roster.Ordinals{0, 1}) != nil, status)
+	}
+}
+
+func TestAPodWithTheImageOfAFutureUpgradeIsNotStaked(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		member, joiner, upgrade string
+		cosmovisor, refused     bool
+	}{
+		"the image of the upgrade":             {member: "v1", joiner: "v2", upgrade: "v2", refused: true},
+		"a new image, and an upgrade for any":  {member: "v1", joiner: "v2", refused: true},
+		"the same with Cosmovisor":             {member: "v1", joiner: "v2", cosmovisor: true},
+		"an image that the upgrade is not for": {member: "v1", joiner: "v1.1", upgrade: "v2"},
+		"the image of a member":                {member: "v2", joiner: "v2", upgrade: "v2"},
+		"no member runs here":                  {joiner: "v2", upgrade: "v2"},
+		"no pod yet":                           {member: "v1"},
+	} {
+		n, f := network(), running(1).spares(1)
+		n.Spec.Upgrades = []v1alpha1.UpgradeSpec{{Name: "next", Image: c.upgrade}}
+		for o, image := range []string{c.member, c.joiner} {
+			f.Get(o).Pod = nil
+			if image != "" {
+				f.Get(o).Pod = unitWith(image, "a").Pod
+			}
+		}
+		f.NodeStates.ByOrdinal[1] = workload.NodeState{RunsCosmovisor: c.cosmovisor}
+		require.Equal(t, c.refused, plan.CheckPodTemplateBeforeStake(n, f.Census, *f.Get(1)) != nil, name)
+	}
+}

@@ -101,8 +101,12 @@ func PendingUpgradeAdvice(vnet *v1alpha1.ValidatorNetwork, layout roster.Layout,
 }
 
 // CheckPodTemplateBeforeStake returns an error for staking a validator whose pod has a revision with which another
-// validator has failed to sign. It allows that revision if a validator in the consensus set signs with it now.
+// validator has failed to sign. It allows that revision if a validator in the consensus set signs with it now. It also
+// returns an error if the pod has the image of a future upgrade.
 func CheckPodTemplateBeforeStake(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, validator census.Validator) error {
+	if err := checkImageBeforeStake(vnet, observed, validator); err != nil {
+		return err
+	}
 	revision := observed.NodeStates.ByOrdinal[validator.Ordinal].PodRevision
 	signsWithRevision := func(other census.Validator) bool {
 		return other.SetEntry != nil && observed.NodeStates.ByOrdinal[other.Ordinal].PodRevision == revision && observed.CountsAsLive(other.Identity.Address)
@@ -123,4 +127,30 @@ func CheckPodTemplateBeforeStake(vnet *v1alpha1.ValidatorNetwork, observed *cens
 	return fault.New(fault.Refused, "%s is not staked, because another validator did not sign with its pod template",
 		observed.DisplayName(validator.Ordinal)).
 		WithAdvice("%s, and deploy it before you repeat this command: %s", remedy.FixTemplate.WithText("fix or revert the pod template"), remedy.Roll())
+}
+
+// checkImageBeforeStake returns an error if a joining validator's pod has the image of a future upgrade, and the members
+// of the consensus set run other images. CheckStatefulSetsMayStart cannot prevent that, because a user can edit the pod
+// template between that check and the creation of the pod.
+func checkImageBeforeStake(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, validator census.Validator) error {
+	var memberImages []string
+	for _, other := range observed.Validators {
+		if other.SetEntry != nil && other.Pod != nil {
+			memberImages = append(memberImages, workload.NodeContainer(other.Pod).Image)
+		}
+	}
+	image := workload.NodeContainer(validator.Pod).Image
+	if image == "" || len(memberImages) == 0 || slices.Contains(memberImages, image) {
+		return nil
+	}
+	for _, entry := range rollout.FutureUpgrades(vnet) {
+		if entry.Image == image || entry.Image == "" && !observed.NodeStates.ByOrdinal[validator.Ordinal].MightRunCosmovisor() {
+			return fault.New(fault.Refused, "%s cannot join: image %s of its pod belongs to upgrade %q and cannot run before its height",
+				observed.DisplayName(validator.Ordinal), image, entry.Name).
+				WithAdvice("%s, name the new image in spec.upgrades, and restart the node before you repeat this command: %s",
+					remedy.UseCurrentImage.WithText("restore the current image in the pod template"),
+					remedy.Roll(observed.NodeStates.Layout.Name(validator.Ordinal)))
+		}
+	}
+	return nil
 }

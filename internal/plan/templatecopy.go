@@ -4,12 +4,14 @@ import (
 	"slices"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
 // If spec.workload.template names a StatefulSet, Rollcall creates the StatefulSet of each new validator as a copy of
@@ -39,16 +41,18 @@ func CheckStatefulSetsMayStart(vnet *v1alpha1.ValidatorNetwork, states *workload
 					states.Layout.DisplayName(ordinal), set).
 					WithAdvice("%s, then %s", remedy.FixTemplate.WithText("fix or revert that pod template"), remedy.RunCommandAgain)
 			}
-			if upgrade := rollout.UpgradeThatOutdates(vnet, "", image); upgrade != nil && !states.ByOrdinal[ordinal].ExpectsPod {
-				return fault.New(fault.Refused, "%s cannot be started: image %s of StatefulSet %s predates upgrade %q",
-					states.Layout.DisplayName(ordinal), image, set, upgrade.Name).
-					WithAdvice("%s of that StatefulSet, apply it, and %s",
-						remedy.UseCurrentImage.WithText("put the upgraded image into the manifest"), remedy.RunCommandAgain)
-			}
+		}
+		if states.ByOrdinal[ordinal].ExpectsPod {
+			continue
+		}
+		if upgrade := rollout.UpgradeThatOutdates(vnet, "", image); upgrade != nil && !mightNeedPreviousBinary(vnet, states, ordinal) {
+			return fault.New(fault.Refused, "%s cannot be started: image %s of StatefulSet %s predates upgrade %q",
+				states.Layout.DisplayName(ordinal), image, set, upgrade.Name).
+				WithAdvice("%s of that StatefulSet, apply it, and %s",
+					remedy.UseCurrentImage.WithText("put the upgraded image into the manifest"), remedy.RunCommandAgain)
 		}
 		for _, entry := range rollout.FutureUpgrades(vnet) {
-			if !states.ByOrdinal[ordinal].ExpectsPod && !runningImages[image] &&
-				(entry.Image == "" || entry.Image == image) {
+			if !runningImages[image] && (entry.Image == "" || entry.Image == image) {
 				return fault.New(fault.Refused, "%s cannot be started: image %s of StatefulSet %s belongs to upgrade %q and cannot run before its height",
 					states.Layout.DisplayName(ordinal), image, set, entry.Name).
 					WithAdvice("%s, or %s and name the new image in spec.upgrades",
@@ -57,6 +61,18 @@ func CheckStatefulSetsMayStart(vnet *v1alpha1.ValidatorNetwork, states *workload
 		}
 	}
 	return nil
+}
+
+// mightNeedPreviousBinary reports whether a stopped validator may start with the binary from before an upgrade. Its data
+// might be below the upgrade's height, and only that binary can reach the height. A validator without a stake misses no
+// blocks, so it always returns with the new binary.
+func mightNeedPreviousBinary(vnet *v1alpha1.ValidatorNetwork, states *workload.NodeStates, ordinal int) bool {
+	entry := network.RosterEntryOf(vnet, ordinal)
+	if entry == nil || states.ByOrdinal[ordinal].TemplateImage == "" {
+		return false
+	}
+	status := chain.Status(entry.State)
+	return status.IsEligible() || status == chain.Moved || WasInConsensusSet(*entry)
 }
 
 // CheckCopySourceDeployed is the check for a validator whose consensus key moves here from another
