@@ -62,5 +62,23 @@ func RequireActiveKey(observed *census.Census, ordinal int, newKeyAddress string
 		return refusal.WithAdvice("%s, and rotate it after the validator has returned; if it is jailed, run: %s",
 			remedy.RestoreKey.WithText("restore the staked key"), remedy.Unjail(name))
 	}
+	if advice, found := AdviceForReplacedKey(observed, ordinal, newKeyAddress); found {
+		return refusal.WithAdvice("%s; then stake it: %s", advice, remedy.ScaleN())
+	}
 	return refusal.WithAdvice("a validator without a stake joins with the key in its Secret: %s", remedy.ScaleN())
+}
+
+// AdviceForReplacedKey returns the advice for a validator without a stake whose node still runs with an earlier key of
+// its Secret. found is false in any other case, such as a node that runs with the key of a member of the consensus set.
+func AdviceForReplacedKey(observed *census.Census, ordinal int, secretKeyAddress string) (_ remedy.Advice, found bool) {
+	validator := observed.Get(ordinal)
+	if validator == nil || validator.IsStaked() || validator.HasMovedKey() || validator.Node == nil || validator.Node.MightUseKey(secretKeyAddress) {
+		return remedy.Advice{}, false
+	}
+	if _, isInSet := observed.ConsensusSet.Find(validator.Node.Address); isInSet {
+		return remedy.Advice{}, false
+	}
+	// A restart alone is not enough, because rollcall-node refuses another key on a volume that has signed.
+	return remedy.New("%s, or %s", remedy.RestoreKey.WithText("restore the node's key in the Secret"),
+		remedy.EmptyVolume.WithText("delete its pod to load the new key, together with its volume if the node has ever signed")), true
 }

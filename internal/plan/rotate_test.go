@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -29,5 +30,18 @@ func TestForHowLongAValidatorIsSilentWithANewKey(t *testing.T) {
 		_, err = plan.MakeRotation(n, f.Census, r, "NEW", c.remote, c.needs-1)
 		require.True(t, fault.HasCode(err, fault.Refused), "%s: %v", name, err)
 		require.ErrorContains(t, err, "validator-1 would be jailed")
+	}
+}
+
+func TestTheAdviceForANewKeyOfAValidatorWithoutAStake(t *testing.T) {
+	t.Parallel()
+	for runningKey, want := range map[string]string{
+		"OLD":      "restore the node's key in the Secret, or delete its pod to load the new key",
+		"NEW":      "joins with the key in its Secret",
+		address(0): "joins with the key in its Secret", // a member's key must not get into a second Secret
+	} {
+		f := running(4).spares(1)
+		f.Get(4).Node = &chain.Node{Address: runningKey}
+		require.Contains(t, fault.Describe(plan.RequireActiveKey(f.Census, 4, "NEW")).Next, want, runningKey)
 	}
 }

@@ -333,19 +333,29 @@ func addUnsyncedNodes(ctx context.Context, s *step.Session, notReady map[int]str
 			validator.Node = &node
 		}
 		if validator.Node != nil && !validator.Node.MightUseKey(validator.Identity.Address) {
-			refusal := fault.New(fault.Refused, "%s runs with consensus key %s, but its Secret holds %s",
-				s.Layout.DisplayName(ordinal), validator.Node.Address, validator.Identity.Address)
-			if entry := network.RosterEntryOf(s.Network, ordinal); entry != nil && entry.RemoteSigner {
-				return refusal.WithAdvice(
-					"the Secret holds only a public key: load the matching private key into the remote signer, or put the signer's public key into the Secret")
-			}
-			return refusal.WithAdvice("%s before you continue", remedy.FixNode.WithText("find out where the node got that key"))
+			return wrongKeyError(ctx, s, validator)
 		}
 		if synced, reason := observed.IsSynced(&validator); !synced {
 			notReady[ordinal] = s.Layout.DisplayName(ordinal) + " " + reason
 		}
 	}
 	return nil
+}
+
+// wrongKeyError returns the error for a node that runs with another consensus key than its Secret holds.
+func wrongKeyError(ctx context.Context, s *step.Session, validator census.Validator) error {
+	refusal := fault.New(fault.Refused, "%s runs with consensus key %s, but its Secret holds %s",
+		s.Layout.DisplayName(validator.Ordinal), validator.Node.Address, validator.Identity.Address)
+	if entry := network.RosterEntryOf(s.Network, validator.Ordinal); entry != nil && entry.RemoteSigner {
+		return refusal.WithAdvice(
+			"the Secret holds only a public key: load the matching private key into the remote signer, or put the signer's public key into the Secret")
+	}
+	if observed, err := s.TakeCensus(ctx, census.Options{DesiredValidators: s.DesiredValidators}); err == nil {
+		if advice, found := plan.AdviceForReplacedKey(observed, validator.Ordinal, validator.Identity.Address); found {
+			return refusal.WithAdvice("%s; then %s", advice, remedy.RunCommandAgain)
+		}
+	}
+	return refusal.WithAdvice("%s before you continue", remedy.FixNode.WithText("find out where the node got that key"))
 }
 
 // restorePods restarts the pods that this operation has stopped, after their removal has halted the chain. It always
