@@ -284,7 +284,7 @@ func Make(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, op string, d
 			p.addChange(observed, validator, tx, joinPowers[len(joinPowers)-1])
 		}
 		var err error
-		if powerAfterJoins, err = p.planJoins(joining, joinPowers, observed); err != nil {
+		if powerAfterJoins, err = p.planJoins(p.powerBeforeJoins(observed, desired), joining, joinPowers, observed); err != nil {
 			return p, err
 		}
 	}
@@ -392,9 +392,25 @@ func JoinTransaction(vnet *v1alpha1.ValidatorNetwork, validator census.Validator
 	return "stake", nil
 }
 
+// powerBeforeJoins returns the voting power before the first batch of joining validators. A scale-up first starts the
+// missing pods of the set's members and waits for their nodes, so those members count as live. The workflow step
+// "stake" sends nothing until enough power really signs.
+func (p *Plan) powerBeforeJoins(observed *census.Census, desired roster.Ordinals) quorum.Power {
+	power := observed.Power
+	if !operation.Get(p.Operation).OnlyStakes() {
+		return power
+	}
+	for _, validator := range observed.Validators {
+		isStarted := desired.Has(validator.Ordinal) && slices.Contains(p.PodsToStart, observed.NodeStates.Layout.Name(validator.Ordinal))
+		if isStarted && validator.SetEntry != nil && !observed.CountsAsLive(validator.Identity.Address) {
+			power.Live += validator.Power()
+		}
+	}
+	return power
+}
+
 // planJoins plans the batches in which validators join, and returns the power afterwards.
-func (p *Plan) planJoins(joining []census.Validator, powers []int64, observed *census.Census) (current quorum.Power, err error) {
-	current = observed.Power
+func (p *Plan) planJoins(current quorum.Power, joining []census.Validator, powers []int64, observed *census.Census) (quorum.Power, error) {
 	for len(joining) > 0 {
 		batchSize := current.StakeBatchSize(powers)
 		if batchSize == 0 {

@@ -421,3 +421,16 @@ func TestBudgetIsOneUnlessGiven(t *testing.T) {
 	require.Equal(t, 0, plan.FaultBudget(network(budget(0)).Spec.Safety), "zero is a choice, not a default")
 	require.Equal(t, 3, plan.FaultBudget(network(budget(3)).Spec.Safety))
 }
+
+func TestAScaleUpCountsTheMembersThatItStartsAsLive(t *testing.T) {
+	t.Parallel()
+	p, err := plan.Make(network(), running(4).silent(3).spares(1).replicas(3).Census, "scale-up", first(t, 5), power)
+	require.NoError(t, err)
+	require.Equal(t, []string{"validator-3", "validator-4"}, p.PodsToStart)
+	require.Equal(t, quorum.Power{Total: 400, Live: 400}, p.Batches[0].Before)
+
+	_, err = plan.Make(network(), running(4).silent(3).spares(1).Census, "scale-up", first(t, 5), power)
+	require.ErrorContains(t, err, "could halt the chain", "the silent member has its pod")
+	_, err = plan.Make(network(), running(4).spares(1).replicas(3).Census, "scale-up", first(t, 5), 2*power)
+	require.ErrorContains(t, err, "could halt the chain", "a member that has only just stopped counts once")
+}

@@ -45,7 +45,7 @@ func MakeUnjail(observed *census.Census, desired roster.Ordinals, ordinal int) (
 		return p, nil
 	}
 	p.addChange(observed, *validator, "unjail", validator.StakingRecord.Power)
-	_, err := p.planJoins([]census.Validator{*validator}, []int64{validator.StakingRecord.Power}, observed)
+	_, err := p.planJoins(observed.Power, []census.Validator{*validator}, []int64{validator.StakingRecord.Power}, observed)
 	return p, err
 }
 

@@ -40,6 +40,7 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, abandonDe
 	}
 	res, err := planFromCensus(ctx, s, observed, opts, powerPerStake, abandonDelegations)
 	if err != nil && s.LockHold != nil {
+		startPodsDespiteRefusal(ctx, s, observed.NodeStates, err)
 		// The earlier load-keys step has added the new validators to status.roster. The planning has failed, so they
 		// will not join: remove them.
 		removeUnjoined := func(vnet *v1alpha1.ValidatorNetwork) bool { return network.DropUnstartedValidators(vnet, observed) }
@@ -48,6 +49,17 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, abandonDe
 		}
 	}
 	return res, err
+}
+
+// startPodsDespiteRefusal starts the missing pods of the consensus set's members after the plan of a scale-up was
+// refused. Reconcile repairs a missing pod with the same scale-up, so the refusal would last until the chain jails them.
+func startPodsDespiteRefusal(ctx context.Context, s *step.Session, workloads *workload.NodeStates, planErr error) {
+	if !fault.HasCode(planErr, fault.Refused) || !operation.Get(s.Common.Operation).OnlyStakes() {
+		return
+	}
+	if err := StartPodsWithUnchangedKeys(ctx, s, workloads); err != nil {
+		s.Log.Warn("the missing pods of the staked validators were not started", "error", err)
+	}
 }
 
 // planFromCensus builds and checks the plan from a census, which is a snapshot of the pods, the nodes and the chain. It

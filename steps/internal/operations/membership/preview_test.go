@@ -11,6 +11,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -189,6 +190,47 @@ func TestARefusedTransactionDelaysNoRepair(t *testing.T) {
 			}
 			require.NoError(t, err)
 			require.Regexp(t, "Warning: .*insufficient funds", printed)
+		})
+	}
+}
+
+// scalingRecorder notes the pods that a step asks for.
+type scalingRecorder struct {
+	workload.Workloads
+	pods roster.Ordinals
+}
+
+func (r *scalingRecorder) ScaleTo(_ context.Context, pods roster.Ordinals, _ workload.WriteAuth) (bool, error) {
+	r.pods = pods
+	return true, nil
+}
+
+func TestARefusedScaleUpStartsTheMissingPodsOfMembers(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		dryRun, signsElsewhere bool
+		pods                   roster.Ordinals
+	}{
+		"a run":                      {pods: roster.Ordinals{0, 1, 2, 3}},
+		"a dry run":                  {dryRun: true},
+		"a key that signs elsewhere": {signsElsewhere: true},
+	} {
+		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
+			withoutStake(f, 4)
+			f.ExternalPower, f.Validators[2].Status = 10*steptest.VotingPower, chain.Jailed
+			f.Validators[3].ExpectsPod, f.Validators[3].Pod = false, nil
+			if !c.signsElsewhere {
+				f.Validators[3].Signs = steptest.NeverSigns
+			}
+			s, _ := scaling(t, f, operation.ScaleUp, 5, nil)
+			recorder := &scalingRecorder{Workloads: s.Workload}
+			s.Workload = recorder
+			if c.dryRun {
+				s.LockHold = nil
+			}
+			_, err := planOf(t, s)
+			require.ErrorContains(t, err, "validator-2 is jailed")
+			require.Equal(t, c.pods, recorder.pods)
 		})
 	}
 }

@@ -25,7 +25,7 @@ import (
 var doubleSignCheckTimeout = step.WaitLimit{Blocks: 30, MinDuration: 2 * time.Minute}
 
 // StartPodsWithUnchangedKeys starts the missing pods of the validators whose Secrets still hold the keys recorded in the status.
-// It is called when a scale-up fails because another validator's Secret holds a wrong key. The missing pods should
+// It is called when a scale-up is refused, for example because of another validator's key. The missing pods should
 // start anyway: the chain might need them for its quorum, and would jail their validators.
 func StartPodsWithUnchangedKeys(ctx context.Context, s *step.Session, workloads *workload.NodeStates) error {
 	missing := missingWithRecordedKeys(ctx, s, workloads)
