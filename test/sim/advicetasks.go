@@ -178,7 +178,7 @@ func (w *world) restoreKey(v *validator) bool {
 func (w *world) restoreUnstakedKey(v *validator) bool {
 	secret := v.cluster.Secret(secretName(v.index))
 	key, _ := keyIn(secret)
-	refused := v.container != nil && v.container.code == exitRefused && key.address != v.diskKey
+	refused := v.container != nil && (v.container.code == exitRefused || v.container.running() && v.started.key == v.diskKey) && key.address != v.diskKey
 	if w.isFollower(v.index) || w.isSentry(v.index) || w.chain.Validator(v.operator).Power > 0 || v.diskKey == "" || v.signerKey != "" || secret != nil && !refused {
 		return false
 	}
