@@ -175,7 +175,7 @@ func (r *Runner) rollBackOrStall(ctx context.Context, unproven roster.Ordinals, 
 	var toRollBack, failedWithNewRevision roster.Ordinals
 	for _, ordinal := range unproven {
 		record := r.PendingTransition(ordinal)
-		if transition.TestsNewRevision(record) && !r.onlyAddsWorkingHaltHeight(ctx, nodeStates, ordinal) {
+		if transition.TestsNewRevision(record) && !r.onlyChangesWorkingHaltHeight(ctx, nodeStates, ordinal) {
 			failedWithNewRevision = append(failedWithNewRevision, ordinal)
 			if obstacle := r.rollbackObstacle(ctx, nodeStates, ordinal, record); obstacle != "" {
 				cause = fault.New(fault.TimedOut, "%w; %s", cause, obstacle)

@@ -48,17 +48,17 @@ func (r *Runner) rollbackObstacle(ctx context.Context, nodeStates *workload.Node
 	return result.Message
 }
 
-// onlyAddsWorkingHaltHeight reports whether a restart only adds a halt height (the height at which the node stops for
-// an upgrade), and another validator already signs with that setting. If so, the setting is not why the node fails, and
-// a rollback would not help. The rollback would even do harm: it would remove the halt height, so the node would
-// continue past the upgrade with the old binary.
-func (r *Runner) onlyAddsWorkingHaltHeight(ctx context.Context, nodeStates *workload.NodeStates, ordinal int) bool {
+// onlyChangesWorkingHaltHeight reports whether a restart only adds or removes a halt height (the height at which the node
+// stops for an upgrade), and another validator already signs with the new setting. If so, the setting is not why the node
+// fails, and a rollback would not help. The rollback would even do harm: the node would continue past the upgrade with the
+// old binary, or stop at a height at which no upgrade takes place.
+func (r *Runner) onlyChangesWorkingHaltHeight(ctx context.Context, nodeStates *workload.NodeStates, ordinal int) bool {
 	record, nodeState := r.PendingTransition(ordinal), nodeStates.ByOrdinal[ordinal]
 	signsWithHaltHeight := func(validator census.Validator) bool {
 		return r.PendingTransition(validator.Ordinal) == nil && plan.IsAvailable(r.LastCensus, validator) &&
-			workload.HaltHeight(workload.NodeContainer(validator.Pod)) == nodeState.HaltHeight
+			workload.HaltHeight(workload.NodeContainer(validator.Pod)) == workload.HaltHeight(workload.NodeContainer(nodeState.Pod))
 	}
-	if nodeState.HaltHeight == 0 || nodeState.PodRevision != record.ToRevision {
+	if nodeState.PodRevision != record.ToRevision {
 		return false
 	}
 	if r.LastCensus == nil || !slices.ContainsFunc(r.LastCensus.Validators, signsWithHaltHeight) {
