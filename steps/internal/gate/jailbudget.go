@@ -19,7 +19,7 @@ import (
 // the validator from signing.
 //
 // The result is negative in these cases:
-//   - The validator is outside the consensus set.
+//   - The validator is outside the consensus set, and is not about to enter it.
 //   - The chain does not jail validators.
 //   - The chain rejects the query.
 //   - The query fails for a validator that has already stopped signing.
@@ -27,12 +27,19 @@ import (
 // If the query gets no response for a validator that signs or is about to sign, JailBudget returns a fault.Transient
 // error.
 func JailBudget(ctx context.Context, session *step.Session, observed *census.Census, validator *census.Validator) (int64, error) {
-	if validator == nil || validator.SetEntry == nil {
+	if validator == nil || validator.SetEntry == nil && !isJoining(observed, validator) {
 		return -1, nil
 	}
-	atRisk := observed.SignedRecently(validator.Identity.Address) || validator.Pod != nil &&
+	atRisk := observed.SignedRecently(validator.Identity.Address) || isJoining(observed, validator) || validator.Pod != nil &&
 		IsFreshlyRestarted(observed, validator.Pod, plan.RestartTime(session.Network))
 	return readJailBudget(ctx, session, observed, validator, atRisk && !guardswitch.DisabledByTest("unknown-jail-budget"))
+}
+
+// isJoining reports whether a bonded validator with a synced node has had no block to sign yet. A stake or an unjailing
+// takes two blocks to reach the consensus set, so the lack of signatures does not show that the validator is down.
+func isJoining(observed *census.Census, validator *census.Validator) bool {
+	synced, _ := observed.IsSynced(validator)
+	return synced && validator.StakingRecord.Status == chain.Bonded && observed.CommitsOutsideSet(validator.Identity.Address) > 0
 }
 
 // IncomingJailBudget is like JailBudget, for a validator whose key is being moved to this ValidatorNetwork. The key

@@ -72,7 +72,8 @@ func (g *Gate) rememberJailRefusal(observed *census.Census, validator census.Val
 }
 
 func (g *Gate) checkValidatorJailRisk(ctx context.Context, observed *census.Census, validator census.Validator, restart *v1alpha1.Transition) error {
-	isSigning, starting := observed.SignedRecently(validator.Identity.Address), IsStarting(validator.Pod, g.RestartTime())
+	isSigning := observed.SignedRecently(validator.Identity.Address) || isJoining(observed, &validator)
+	starting := IsStarting(validator.Pod, g.RestartTime())
 	recovering := mightHaveRecovered(observed, validator) && transition.CanRollBack(restart) && !guardswitch.DisabledByTest("late-deadline")
 	if !isSigning && !starting && !recovering {
 		return nil // the validator is down already, so the restart needs no deadline
