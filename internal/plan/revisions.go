@@ -108,10 +108,7 @@ func CheckPodTemplateBeforeStake(vnet *v1alpha1.ValidatorNetwork, observed *cens
 		return err
 	}
 	revision := observed.NodeStates.ByOrdinal[validator.Ordinal].PodRevision
-	signsWithRevision := func(other census.Validator) bool {
-		return other.SetEntry != nil && observed.NodeStates.ByOrdinal[other.Ordinal].PodRevision == revision && observed.CountsAsLive(other.Identity.Address)
-	}
-	// signsWithRevision works only in a shared StatefulSet. With a StatefulSet for each validator, the same edit of the pod
+	// anyMemberSignsWith works only in a shared StatefulSet. With a StatefulSet for each validator, the same edit of the pod
 	// templates gives every validator a different revision, so no other validator ever has this revision. In that
 	// layout, the edit counts as failed while any member of the consensus set still has an undeployed template that is
 	// recorded as failed.
@@ -119,7 +116,7 @@ func CheckPodTemplateBeforeStake(vnet *v1alpha1.ValidatorNetwork, observed *cens
 		return other.SetEntry != nil && rollout.NewPlanner(vnet, observed.NodeStates).HasFailedTemplate(other.Ordinal) &&
 			!guardswitch.DisabledByTest("failed-template-of-a-spare")
 	}
-	knownToWork := slices.ContainsFunc(observed.Validators, signsWithRevision) ||
+	knownToWork := anyMemberSignsWith(observed, revision) ||
 		observed.NodeStates.SharedStatefulSet == nil && !slices.ContainsFunc(observed.Validators, hasFailedTemplate)
 	if validator.IsStaked() || knownToWork || !network.IsRevisionFailed(vnet, revision) {
 		return nil
@@ -153,4 +150,11 @@ func checkImageBeforeStake(vnet *v1alpha1.ValidatorNetwork, observed *census.Cen
 		}
 	}
 	return nil
+}
+
+// anyMemberSignsWith reports whether a member of the consensus set signs from a pod of the given revision.
+func anyMemberSignsWith(observed *census.Census, revision string) bool {
+	return slices.ContainsFunc(observed.Validators, func(member census.Validator) bool {
+		return member.SetEntry != nil && observed.NodeStates.ByOrdinal[member.Ordinal].PodRevision == revision && observed.CountsAsLive(member.Identity.Address)
+	})
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -128,8 +129,7 @@ func FailedJoins(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, valid
 		switch {
 		case op.Phase == v1alpha1.OperationSucceeded || validator.Pod == nil || op.FinishedAt.Before(&validator.Pod.CreationTimestamp):
 			return failed, refused
-		case op.Step == "verify-consensus" &&
-			network.FailedBecauseOf(op, observed.NodeStates.Layout.Name(validator.Ordinal), observed.DisplayName(validator.Ordinal)):
+		case isFailedJoin(op, observed, validator):
 			failed++
 		case op.Step == "stake" && op.Failure != nil && op.Failure.Reason == fault.Refused.String():
 			refused++
@@ -138,14 +138,47 @@ func FailedJoins(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, valid
 	return failed, refused
 }
 
-// CheckUnjailNeedsNoRoll refuses to unjail a validator whose pod lacks the newest pod template, in two cases: the
-// validator's pod has already failed to sign, or it runs a template that is known to fail. The newer template is the
-// likely fix, and another jailing would slash the stake again.
+// isFailedJoin reports whether an operation has waited in vain for a validator's signatures.
+func isFailedJoin(op v1alpha1.Operation, observed *census.Census, validator *census.Validator) bool {
+	return op.Step == "verify-consensus" &&
+		network.FailedBecauseOf(op, observed.NodeStates.Layout.Name(validator.Ordinal), observed.DisplayName(validator.Ordinal))
+}
+
+// isTemplateSuspectedOfJailing reports whether a jailed validator runs a pod template with which no validator is known
+// to sign, although another template has worked. That is so in two cases:
+//   - The pod got the template without a roll, for example after an eviction.
+//   - The pod did not sign after it had joined, while other pods of its StatefulSet sign.
+//
+// A roll of the validator ends both cases. A jailed validator cannot prove a template, so a user must be able to
+// request the template that fixes its node.
+func isTemplateSuspectedOfJailing(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, validator *census.Validator) bool {
+	states, ordinal := observed.NodeStates, validator.Ordinal
+	if validator.Pod == nil || states.Layout.IsWatchOnly(ordinal) || anyMemberSignsWith(observed, states.ByOrdinal[ordinal].PodRevision) {
+		return false
+	}
+	failedToJoin := slices.ContainsFunc(network.OperationsNewestFirst(vnet), func(op v1alpha1.Operation) bool {
+		return isFailedJoin(op, observed, validator) && !op.FinishedAt.Before(&validator.Pod.CreationTimestamp)
+	})
+	othersSign := slices.ContainsFunc(observed.Validators, func(other census.Validator) bool {
+		return states.InSameStatefulSet(other.Ordinal, ordinal) && other.SetEntry != nil && observed.CountsAsLive(other.Identity.Address)
+	})
+	return rollout.NewPlanner(vnet, states).HasLeftRecordedRevision(ordinal) || failedToJoin && othersSign
+}
+
+// CheckUnjailNeedsNoRoll refuses to unjail a validator whose pod template may keep it from signing, because another
+// jailing would slash the stake again. It refuses a template that is suspected of the jailing. If a newer template
+// exists, it also refuses a template that is known to fail, and a pod that has already failed to sign.
 func CheckUnjailNeedsNoRoll(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, validator *census.Validator) error {
 	state := observed.NodeStates.ByOrdinal[validator.Ordinal]
 	if state.IsOutdated && network.IsRevisionFailed(vnet, state.PodRevision) {
 		return fault.New(fault.Refused, "the pod of %s has a pod template with which a validator did not sign", observed.DisplayName(validator.Ordinal)).
 			WithAdvice("deploy the current template first: %s", remedy.Roll(observed.NodeStates.Layout.Name(validator.Ordinal)))
+	}
+	if isTemplateSuspectedOfJailing(vnet, observed, validator) {
+		return fault.New(fault.Refused, "%s is not unjailed, because no validator has been seen to sign with its pod template",
+			observed.DisplayName(validator.Ordinal)).
+			WithAdvice("%s if it may have caused the jailing; in either case, restart the validator before you unjail it: %s",
+				remedy.FixTemplate.WithText("fix or revert the pod template"), remedy.Roll(observed.NodeStates.Layout.Name(validator.Ordinal)))
 	}
 	if failed, _ := FailedJoins(vnet, observed, validator); !state.IsOutdated || failed == 0 {
 		return nil

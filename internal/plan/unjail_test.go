@@ -9,6 +9,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 )
 
@@ -47,6 +48,36 @@ func TestAJailingDuringTheProofIsAFailedJoin(t *testing.T) {
 	}
 	joins, _ := plan.FailedJoins(n, f.Census, f.Get(1))
 	require.Equal(t, 3, joins)
+}
+
+func TestUnjailRefusesOnlyASuspectedTemplate(t *testing.T) {
+	for name, c := range map[string]struct {
+		recorded, others    string
+		failedJoin, refused bool
+	}{
+		"an ordinary outage":                 {recorded: "new", others: "old"},
+		"no record":                          {others: "old"},
+		"a template without a roll":          {recorded: "old", others: "old", refused: true},
+		"a template with which others sign":  {recorded: "old", others: "new"},
+		"a failed join":                      {recorded: "new", others: "old", failedJoin: true, refused: true},
+		"a failed join with another problem": {recorded: "new", others: "new", failedJoin: true},
+	} {
+		f, n := running(4).add(4, chain.Jailed).replicas(5), network()
+		f.NodeStates.ByOrdinal = map[int]workload.NodeState{0: {PodRevision: c.others}, 4: {PodRevision: "new"}}
+		n.Status.ProvenRevisions = map[string]string{"validator-4": c.recorded}
+		if c.failedJoin {
+			n.Status.History = []v1alpha1.Operation{
+				{Phase: v1alpha1.OperationSucceeded},
+				{Phase: v1alpha1.OperationFailed, Step: "verify-consensus", Message: f.DisplayName(4) + " has been Jailed"},
+			}
+		}
+		err := plan.CheckUnjailNeedsNoRoll(n, f.Census, f.Get(4))
+		if c.refused {
+			require.ErrorContains(t, err, "kubectl rollcall roll validator-4", name)
+		} else {
+			require.NoError(t, err, name)
+		}
+	}
 }
 
 func TestARefusedUnjailAdvisesWhatCanChangeItsPower(t *testing.T) {

@@ -81,6 +81,13 @@ func (f *Planner) recordedRevision(node int) string {
 	return revision
 }
 
+// HasLeftRecordedRevision reports whether a node's pod has another revision than the one with which the node was last
+// seen to work.
+func (f *Planner) HasLeftRecordedRevision(node int) bool {
+	recorded, current := f.recordedRevision(node), f.states.ByOrdinal[node].PodRevision
+	return recorded != "" && current != "" && recorded != current
+}
+
 // mayHaveMigrated reports whether a node's pod has a revision that may have migrated its data.
 func (f *Planner) mayHaveMigrated(node int) bool {
 	revision, pending := f.states.ByOrdinal[node].PodRevision, network.TransitionOf(f.vnet, node)

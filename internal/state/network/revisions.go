@@ -5,6 +5,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/transition"
@@ -77,6 +78,7 @@ func observeRevisions(n *v1alpha1.ValidatorNetwork, observed *census.Census) {
 			case stored == state.PodRevision, state.ClusterErr != nil, TransitionOf(n, node.Ordinal) != nil: // already recorded, unknown, or still restarting
 			case state.Pod == nil && !state.ExpectsPod:
 				delete(n.Status.ProvenRevisions, name)
+			case stored != "" && node.StakingRecord.Status == chain.Jailed: // the pod's revision may be the cause of the jailing
 			case state.PodRevision != "" && isNodeWorking(observed, node):
 				const migrated = false
 				recordProvenRevision(n, name, stored, state.PodRevision, migrated)
