@@ -303,7 +303,7 @@ func CheckRestart(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, ordi
 // RestartsWhileHalted returns the nodes that may restart on a halted chain: the nodes whose pods are not ready, and the
 // nodes that stopped at a canceled halt height. They restart together, because without new blocks the restarts cannot
 // be verified one by one. Other nodes keep running, because the chain may need them to continue.
-func RestartsWhileHalted(observed *census.Census, remaining roster.Ordinals) (batch []census.Validator, refusal error) {
+func (r RollingRestart) RestartsWhileHalted(observed *census.Census, remaining roster.Ordinals) (batch []census.Validator, refusal error) {
 	// If only followers remain, restart them even if they are ready. A sentry whose consensus routine has failed stays
 	// ready, and may be the cause of the halt.
 	stopped, onlyFollowers := stoppedAtAbandonedHeight(observed), len(roster.WithoutFollowers(remaining)) == 0
@@ -318,7 +318,35 @@ func RestartsWhileHalted(observed *census.Census, remaining roster.Ordinals) (ba
 			WithAdvice("find the cause with %s; to restart all validators together with the pod template, run: %s",
 				remedy.Doctor(), remedy.Recover())
 	}
+	for _, validator := range batch {
+		if r.TriesTemplateOnRelay(observed, validator) && !r.AllowPause {
+			return nil, fault.New(fault.Refused, "the chain is halted at height %d, and a rollback of %s could halt it again",
+				observed.Height, observed.DisplayName(validator.Ordinal)).
+				Because("the ready validators have enough voting power, but are not known to be connected without that node").
+				WithAdvice("%s; or, to accept that blocks pause during a rollback, run: %s",
+					remedy.Wait.WithText("wait until its pod is ready"), r.commandAllowingPause(observed, remaining))
+		}
+	}
 	return batch, nil
+}
+
+// TriesTemplateOnRelay reports whether the roll would give a new pod template to an unready validator that the halted
+// chain may need only as a relay. If the new pod relays votes but does not sign, the chain resumes, and the connectivity
+// check refuses the rollback until the validator is jailed. A pod that cannot start is exempt, because it needs a new
+// template, and a rollback would not save its validator.
+func (r RollingRestart) TriesTemplateOnRelay(observed *census.Census, validator census.Validator) bool {
+	mayRollBack := r.DeploysTemplate && !r.NoRollback && observed.NodeStates.ByOrdinal[validator.Ordinal].IsOutdated
+	mayRecover := !workload.IsReady(validator.Pod) && workload.StartupProblem(validator.Pod) == ""
+	if !mayRollBack || !mayRecover || validator.SetEntry == nil || stoppedAtAbandonedHeight(observed).Has(validator.Ordinal) {
+		return false
+	}
+	ready := observed.Power
+	for _, other := range observed.Validators {
+		if !workload.IsReady(other.Pod) && observed.CountsAsLive(other.Identity.Address) {
+			ready.Live -= other.Power()
+		}
+	}
+	return ready.HasQuorum() && !staysConnected(observed, validator)
 }
 
 // maxStoppable returns how many of the given signing validators, counted from the start of the list, can be stopped
@@ -384,7 +412,7 @@ func MakeRoll(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, roll Rol
 	}
 	roll.Revisions, roll.Followers = roll.pendingRevisions(observed, left), observed.NodeStates.Layout.Names(roster.FollowersAmong(roll.Ordinals))
 	if observed.IsHalted() && len(left) > 0 {
-		batch, err := RestartsWhileHalted(observed, left)
+		batch, err := roll.RestartsWhileHalted(observed, left)
 		if err != nil {
 			return nil, err
 		}

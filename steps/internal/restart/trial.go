@@ -166,8 +166,7 @@ func (p *prover) checkTrialPeriod(ctx context.Context, snapshot *census.Census, 
 // more time will not help, but a rollback could still prevent the jailing. So the function sets the deadline at that
 // point.
 func (r *Runner) setMissingJailDeadline(ctx context.Context, snapshot *census.Census, validator *census.Validator, record *v1alpha1.Transition) error {
-	if record.JailHeight > 0 || record.Pause ||
-		!transition.IsRestartWithRollback(record) || guardswitch.DisabledByTest("late-deadline") {
+	if record.JailHeight > 0 || !transition.IsRestartWithRollback(record) || guardswitch.DisabledByTest("late-deadline") {
 		return nil
 	}
 	failsToStart := gate.FailsToStart(validator, record)

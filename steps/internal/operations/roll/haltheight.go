@@ -66,9 +66,10 @@ func (r *roller) checkHaltHeightCanBeSetInTime(ctx context.Context, observed *ce
 			templates = append(templates, nodeState.TemplateRevision)
 		}
 	}
-	blocksPerRestart := r.runner.RestartBlocks(observed) + int64(census.RequiredSignedBlocks(r.session.Network))
+	estimated, measured := r.runner.RestartBlocks(observed)+int64(census.RequiredSignedBlocks(r.session.Network)), r.pace.blocksPerValidator()
 	atLeastHalfDone := 2*len(templates) <= len(observed.NodeStates.Pods())
-	finishesInTime := int64(len(templates))*blocksPerRestart <= height-observed.Height
+	// The measured pace counts only until the last restart begins, because a stopped node cannot pass the height.
+	finishesInTime := max(int64(len(templates))*estimated, int64(len(templates)-1)*measured) <= height-observed.Height
 	if atLeastHalfDone || finishesInTime {
 		return nil
 	}
@@ -76,9 +77,32 @@ func (r *roller) checkHaltHeightCanBeSetInTime(ctx context.Context, observed *ce
 		return err
 	}
 	return fault.New(fault.Refused, "halt height %d cannot reach %s in time: a restart takes %s",
-		height, plan.CountNoun(len(templates), "more validator"), census.FormatBlocks(int(blocksPerRestart), observed.BlockInterval)).
+		height, plan.CountNoun(len(templates), "more validator"), census.FormatBlocks(int(max(estimated, measured)), observed.BlockInterval)).
 		WithAdvice("reconcile removes the setting; raise spec.safety.restartSeconds, and choose a later height in spec.upgrades: %s",
 			edit.Network(r.session.Network))
+}
+
+// pace measures how many blocks a roll takes for each validator. The missed blocks alone would underestimate that,
+// because the checks before a restart and the proof after it take blocks too.
+type pace struct {
+	startHeight, endHeight int64
+	validators             int64 // the number of validators that were restarted between those heights
+}
+
+// record adds a batch that has ended at a height. The measurement begins after the first batch, and after the nodes
+// outside the consensus set. Those restarts are not typical: such a node keeps its whole grace period, and needs no proof.
+func (p *pace) record(batch []census.Validator, height int64) {
+	if p.startHeight == 0 || slices.ContainsFunc(batch, func(node census.Validator) bool { return node.SetEntry == nil }) {
+		*p = pace{startHeight: height, endHeight: height}
+		return
+	}
+	p.endHeight = height
+	p.validators += int64(len(batch))
+}
+
+// blocksPerValidator returns the average; 0 if nothing has been measured.
+func (p *pace) blocksPerValidator() int64 {
+	return (p.endHeight - p.startHeight) / max(1, p.validators)
 }
 
 // requireHaltHeightConfirmed returns an error if a restarted node does not report the expected halt height. If this

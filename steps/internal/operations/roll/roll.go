@@ -77,6 +77,7 @@ type roller struct {
 	haltHeightConfirmed map[types.UID]bool // the pods whose node has confirmed its halt height
 	newlyOutdated       roster.Ordinals    // the nodes outside the plan that lacked the template at the last poll
 	initialHaltHeight   int64              // the next halt height of spec.upgrades when the roll began, or 0
+	pace                pace               // shows whether the halt height can reach every node in time
 }
 
 func (r *roller) run(ctx context.Context) (step.Result, error) {
@@ -123,7 +124,9 @@ func (r *roller) run(ctx context.Context) (step.Result, error) {
 			}
 		}
 		warnings.logUnknownSettings(ctx, r.session, r.runner.LastCensus.NodeStates, batch)
-		r.pacer.recordSuccess(slices.DeleteFunc(nodes, func(validator census.Validator) bool { return skipped.Has(validator.Ordinal) }))
+		restarted := slices.DeleteFunc(nodes, func(validator census.Validator) bool { return skipped.Has(validator.Ordinal) })
+		r.pacer.recordSuccess(restarted)
+		r.pace.record(restarted, r.runner.LastCensus.Height)
 	}
 	if err := r.runner.KeepRevisionsOnEviction(ctx); err != nil {
 		return r.result(), err
@@ -330,7 +333,7 @@ func (r *roller) planNewlyFailed(ctx context.Context) (map[int]*v1alpha1.Transit
 		return batch, err
 	}
 	remaining := slices.DeleteFunc(r.RemainingNodes(snapshot), func(ordinal int) bool { return r.restartCount[ordinal] > 0 })
-	chosen, _ := plan.RestartsWhileHalted(snapshot, remaining) // its only error means that the batch is empty
+	chosen, _ := r.RestartsWhileHalted(snapshot, remaining) // after an error, the batch is empty
 	batch, err = r.planTransitions(ctx, snapshot, chosen)
 	for ordinal := range batch {
 		r.restartCount[ordinal]++
@@ -359,7 +362,7 @@ func (r *roller) chooseWhileHalted(snapshot *census.Census, remaining roster.Ord
 	if len(r.restartCount) > 0 {
 		remaining = roster.WithoutFollowers(remaining)
 	}
-	batch, err := plan.RestartsWhileHalted(snapshot, remaining)
+	batch, err := r.RestartsWhileHalted(snapshot, remaining)
 	isPastStartup := func(validator census.Validator) bool {
 		return !gate.IsFreshlyRestarted(snapshot, validator.Pod, plan.RestartTime(r.session.Network))
 	}
@@ -394,12 +397,20 @@ func (r *roller) planTransitions(
 			return nil, err
 		}
 		batch[validator.Ordinal] = record
-		record.Pause = r.AllowPause && !r.chainHalted && len(plan.NeededForQuorum(snapshot, roster.Ordinals{validator.Ordinal})) > 0
+		record.Pause = r.AllowPause && r.mayPauseChain(snapshot, validator)
 		if name := r.session.Layout.Name(validator.Ordinal); validator.StakingRecord.Status == chain.Jailed && !slices.Contains(r.jailedNames, name) {
 			r.jailedNames = append(r.jailedNames, name)
 		}
 	}
 	return batch, nil
+}
+
+// mayPauseChain reports whether a node's restart, or its rollback, would stop a chain that produces blocks.
+func (r *roller) mayPauseChain(snapshot *census.Census, validator census.Validator) bool {
+	if r.chainHalted {
+		return r.TriesTemplateOnRelay(snapshot, validator)
+	}
+	return len(plan.NeededForQuorum(snapshot, roster.Ordinals{validator.Ordinal})) > 0
 }
 
 // checkAllSigning is called after the last restart. It returns an error if a validator is not signing.
