@@ -81,15 +81,27 @@ func (f *Planner) rollbackRevision(node int) string {
 		return state.PodRevision
 	case f.isSuperseded(node, proven), (crashes || isDownWithoutPower) && sharesSet && !network.IsRevisionFailed(f.vnet, f.BaseRevision(node)):
 		return f.BaseRevision(node)
-	case crashes && isDownWithoutPower && !sharesSet && f.recordedRevision(node) == "":
+	case !sharesSet && (crashes && isDownWithoutPower && f.recordedRevision(node) == "" || f.leavesPrematureImage(node)):
 		// No revision is known to work, so the node keeps the template. It has no voting power, so a rollback would not
-		// save it from missing blocks. And a later resync (a replacement of its chain data) would fail with the crashing
+		// save it from missing blocks. And a later resync (a replacement of its chain data) would fail with the pod's
 		// revision.
 		return state.TemplateRevision
 	case crashes && !sharesSet:
 		return cmp.Or(f.recordedRevision(node), proven)
 	}
 	return proven
+}
+
+// leavesPrematureImage reports whether the pod template replaces the image of a future upgrade on a validator without
+// voting power. The image is not premature if a member of the consensus set runs it too.
+func (f *Planner) leavesPrematureImage(node int) bool {
+	imageOf := func(ordinal int) string { return workload.NodeContainer(f.states.ByOrdinal[ordinal].Pod).Image }
+	entry, image := network.RosterEntryOf(f.vnet, node), imageOf(node)
+	if entry == nil || entry.Power > 0 || image == f.states.ByOrdinal[node].TemplateImage {
+		return false
+	}
+	return slices.ContainsFunc(FutureUpgrades(f.vnet), func(e v1alpha1.UpgradeSpec) bool { return e.Image == image }) &&
+		!slices.ContainsFunc(f.vnet.Status.Roster, func(e v1alpha1.RosterEntry) bool { return e.Power > 0 && imageOf(int(e.Ordinal)) == image })
 }
 
 // MayRollBackTo reports whether a node may be rolled back to a revision now. A rollback rewrites the pod template, so
