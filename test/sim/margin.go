@@ -81,7 +81,8 @@ func (w *world) checkGap() {
 		w.checkHaltStart()
 	}
 	w.haltedAt = w.chain.Height()
-	if min(time.Since(w.lastBlock), time.Since(w.faultsUntil), time.Since(w.editedAt), time.Since(w.unattendedAt)) > haltLimit+2*w.startTime() {
+	restarts := 2 * (w.stopTime() + w.startTime()) // one for the repair, and one to reconnect or roll back
+	if min(time.Since(w.lastBlock), time.Since(w.faultsUntil), time.Since(w.editedAt), time.Since(w.unattendedAt)) > haltLimit+restarts {
 		w.checkHalt()
 	}
 }
