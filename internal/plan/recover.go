@@ -51,6 +51,14 @@ func MissingPods(vnet *v1alpha1.ValidatorNetwork, states *workload.NodeStates, d
 	return states.ValidatorsAfterScaling(members.Union(states.ExpectedValidators())).Without(states.ExpectedValidators())
 }
 
+// MissingDesiredPods returns those of MissingPods that a scale-up to the desired validators starts. It omits a surplus
+// validator that still has a stake.
+func MissingDesiredPods(vnet *v1alpha1.ValidatorNetwork, states *workload.NodeStates, desired roster.Ordinals) roster.Ordinals {
+	missing := MissingPods(vnet, states, desired)
+	surplus := missing.Without(states.ValidatorsAfterScaling(desired))
+	return missing.Without(surplus)
+}
+
 // IsHaltedWithMissingPods reports whether the chain is halted while members of the consensus set have no pod. Starting
 // those pods must not wait for any other validator.
 func IsHaltedWithMissingPods(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, desired roster.Ordinals) bool {

@@ -217,10 +217,10 @@ func (f *finder) repairExcessiveScaleDown() *Repair {
 		return nil
 	}
 	desired, err := states.Layout.ValidatorsForCount(f.TargetCount)
-	missing := plan.MissingPods(f.vnet, states, desired)
-	tooFew := len(states.ExpectedValidators()) < int(f.vnet.Spec.Safety.MinValidators) || plan.HaveThirdOfPower(f.vnet, missing, desired)
-	if err != nil || !tooFew || len(missing) == 0 ||
-		f.exceedsBudget(len(missing), missing) || len(missing.Without(states.ValidatorsAfterScaling(desired))) > 0 {
+	missing := plan.MissingDesiredPods(f.vnet, states, desired)
+	tooFew := len(states.ExpectedValidators()) < int(f.vnet.Spec.Safety.MinValidators) ||
+		plan.HaveThirdOfPower(f.vnet, plan.MissingPods(f.vnet, states, desired), desired)
+	if err != nil || !tooFew || len(missing) == 0 || f.exceedsBudget(len(missing), missing) {
 		return nil
 	}
 	scaledBy, _ := network.ReplicasWriter(states.SharedStatefulSet)

@@ -223,15 +223,15 @@ func checkLeavingOperatorKeys(ctx context.Context, s *step.Session, observed *ce
 //   - Pods were scaled away while their validators still had a stake, and the chain has halted before the reconcile
 //     step could unstake them.
 func takeCensusOrRestorePods(ctx context.Context, s *step.Session, opts planning.Options) (*census.Census, error) {
-	restoreAndRetry := func() (*census.Census, error) {
-		if err := recovery.StartMissingValidators(ctx, s, opts.Timeouts); err != nil {
+	restoreAndRetry := func(selectPods recovery.PodSelector) (*census.Census, error) {
+		if err := recovery.StartMissingValidators(ctx, s, opts.Timeouts, selectPods); err != nil {
 			return nil, err
 		}
 		return planning.TakeCensus(ctx, s)
 	}
 	observed, censusErr := planning.TakeCensus(ctx, s)
 	if censusErr == nil && finishesScaleDown(s) && plan.IsHaltedWithMissingPods(s.Network, observed, s.DesiredValidators) {
-		return restoreAndRetry()
+		return restoreAndRetry(plan.MissingPods)
 	}
 	noNodeResponds := errors.Is(censusErr, census.ErrNoConsensusData) && fault.HasCode(censusErr, fault.Transient)
 	if !noNodeResponds || !operation.Get(s.Common.Operation).OnlyStakes() {
@@ -241,17 +241,16 @@ func takeCensusOrRestorePods(ctx context.Context, s *step.Session, opts planning
 	if err != nil {
 		return nil, err
 	}
-	missing := plan.MissingPods(s.Network, workloads, s.DesiredValidators)
+	missing := plan.MissingDesiredPods(s.Network, workloads, s.DesiredValidators)
 	switch {
-	case len(missing) == 0 || len(missing.Without(workloads.ValidatorsAfterScaling(s.DesiredValidators))) > 0:
-		// Nothing is missing, or the requested count does not cover all missing pods.
+	case len(missing) == 0:
 		return nil, censusErr
 	case s.LockHold == nil:
 		return nil, fault.New(fault.Transient, "no plan is possible while %s have no pod", strings.Join(workloads.Layout.Names(missing), ", ")).
 			Because("%w", censusErr).
 			WithAdvice("start them with: %s", remedy.Scale(len(s.DesiredValidators)))
 	}
-	return restoreAndRetry()
+	return restoreAndRetry(plan.MissingDesiredPods)
 }
 
 // finishesScaleDown reports whether the reconcile step has started this run to finish a scale-down whose count is

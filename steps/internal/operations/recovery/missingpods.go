@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -16,13 +18,16 @@ import (
 // This file handles a chain that has halted because validators' pods are missing, for example after their StatefulSet
 // was scaled down or recreated.
 
+// PodSelector returns the validators whose missing pods are to start, as plan.MissingPods does.
+type PodSelector func(vnet *v1alpha1.ValidatorNetwork, states *workload.NodeStates, desired roster.Ordinals) roster.Ordinals
+
 // startMissingPods starts the missing pods of the network's validators, and returns their ordinals.
-func (r *recovery) startMissingPods(ctx context.Context) (roster.Ordinals, error) {
+func (r *recovery) startMissingPods(ctx context.Context, selectPods PodSelector) (roster.Ordinals, error) {
 	nodeStates, err := r.session.Workload.List(ctx)
 	if err != nil {
 		return nil, err
 	}
-	missing := plan.MissingPods(r.session.Network, nodeStates, r.session.DesiredValidators)
+	missing := selectPods(r.session.Network, nodeStates, r.session.DesiredValidators)
 	if len(missing) == 0 {
 		return nil, nil
 	}
@@ -43,7 +48,7 @@ func RequireHalt(ctx context.Context, session *step.Session) error {
 
 // StartMissingValidators starts the missing pods of a network that has too few nodes left to observe the chain. It
 // returns once a synced node responds.
-func StartMissingValidators(ctx context.Context, session *step.Session, timeouts readiness.Timeouts) error {
+func StartMissingValidators(ctx context.Context, session *step.Session, timeouts readiness.Timeouts, selectPods PodSelector) error {
 	rec := &recovery{restart.New(session, timeouts), session}
 	if _, err := rec.proveHalt(ctx); err != nil {
 		if errors.Is(err, errNotHalted) { // the chain runs, so the caller's ordinary scale-up starts the pods
@@ -51,7 +56,7 @@ func StartMissingValidators(ctx context.Context, session *step.Session, timeouts
 		}
 		return err
 	}
-	started, err := rec.startMissingPods(ctx)
+	started, err := rec.startMissingPods(ctx, selectPods)
 	if err != nil || len(started) == 0 {
 		return err
 	}

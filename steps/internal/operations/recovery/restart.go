@@ -235,7 +235,7 @@ func (r *recovery) restart(ctx context.Context, batch roster.Ordinals, haltProve
 		batch = batch.Without(refused)
 	}
 	if haltProven { // missing pods start last, so that they cannot resume the chain before the other pods are stopped
-		if _, err := r.startMissingPods(ctx); err != nil {
+		if _, err := r.startMissingPods(ctx, plan.MissingPods); err != nil {
 			return err
 		}
 	}
