@@ -167,7 +167,8 @@ func (obs *Observation) remainingWorkOfNode(ctx context.Context, snapshot *censu
 		work += fmt.Sprintf(", and needs a snapshot from above height %d", record.Height)
 	case rollout.UpgradeThatOutdatesNextPod(vnet, state) != nil && obs.nextPodNeedsNewBinary(ordinal):
 		work = "a lost pod of " + obs.NodeStates.Layout.Workload(ordinal).String() + " would get the previous binary"
-		if canFixTemplate(vnet, record, state) {
+		// The next pod's revision comes from the StatefulSet's status, which is stale right after an upgrade's last write.
+		if canFixTemplate(vnet, record, state) && !obs.NodeStates.HasUnobservedChange() {
 			return work, true
 		}
 	case rollout.UpgradeThatOutdatesPod(vnet, state) != nil && work == "":
