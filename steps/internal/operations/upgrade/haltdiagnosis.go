@@ -96,7 +96,7 @@ func (w *actionWaiter) classifyPods(
 			w.failedDoubleSignCheck = w.failedDoubleSignCheck || nodelog.HasDoubleSignPanic(podError)
 		case !responds && podError == "" && w.waitsForNonexistentSigner(ctx, ordinal, pod):
 			crashing, podError = append(crashing, ordinal),
-				"the Secret of "+w.session.Layout.Name(ordinal)+" has no private key, so its node waits for a remote signer"
+				w.session.Layout.Name(ordinal)+" has started without its private key, so its node waits for a remote signer"
 		case !responds:
 			starting = append(starting, ordinal)
 		}
@@ -108,8 +108,8 @@ func (w *actionWaiter) classifyPods(
 }
 
 // waitsForNonexistentSigner reports whether a pod has started with only a public key, although its validator has no
-// remote signer. Such a node never opens its RPC port, and so looks like a node that runs a migration. Each pod is
-// checked once.
+// remote signer. Such a node never opens its RPC port, and so looks like a node that runs a migration. Each start of
+// its container is checked once.
 func (w *actionWaiter) waitsForNonexistentSigner(ctx context.Context, ordinal int, pod *corev1.Pod) bool {
 	if pod == nil || workload.IsReady(pod) {
 		return false
@@ -119,12 +119,15 @@ func (w *actionWaiter) waitsForNonexistentSigner(ctx context.Context, ordinal in
 		return false
 	}
 	if started.IsZero() || w.session.Now().Sub(started) < w.runner.Timeouts.TroubleAfter {
+		delete(w.keylessPods, pod.UID) // a restarted container has read the Secret again
 		return false
 	}
 	keyless, checked := w.keylessPods[pod.UID]
 	if !checked {
 		var err error
 		keyless, err = gate.LacksPrivateKey(ctx, w.session, ordinal, pod)
+		// A node loads its key only when it starts, so it keeps waiting after a user has restored the Secret.
+		keyless = keyless || gate.ReadKeyState(ctx, w.session, pod) == gate.KeyNotLoaded
 		if !fault.HasCode(err, fault.Transient) {
 			w.keylessPods[pod.UID] = keyless
 		}
