@@ -219,6 +219,7 @@ func diagnose(reports []nodeReport, totalPower int64) *Diagnosis {
 	}
 	starting := affectedByCause[CauseStarting]
 	healthyPower.Live += starting.power // starting nodes will vote without any action
+	healthyPower.Live -= powerAwaitingPeer(reports)
 	causes := []Cause{
 		CauseMissedUpgrade,
 		CauseHaltHeight,
@@ -269,6 +270,16 @@ func diagnose(reports []nodeReport, totalPower int64) *Diagnosis {
 			remedy.FixTemplate.WithText("revert a pod template that has not produced a block yet")), remedy.Recover()
 	}
 	return d
+}
+
+// powerAwaitingPeer returns the power of the only node that responds, if it is in block sync without a peer. Such a node
+// has no fault, but cannot vote: CometBFT leaves block sync only after a peer has reported its height.
+func powerAwaitingPeer(reports []nodeReport) int64 {
+	i := slices.IndexFunc(reports, func(r nodeReport) bool { return r.power > 0 && r.node != nil && r.node.CatchingUp && r.node.Peers == 0 })
+	if i < 0 || countResponding(reports) > 1 {
+		return 0
+	}
+	return reports[i].power
 }
 
 // mainCause returns the cause that affects the most voting power. An upgrade at which the chain is halted comes first,

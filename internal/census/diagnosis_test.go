@@ -65,6 +65,13 @@ func TestTheCauseOfAHalt(t *testing.T) {
 		"a handover of a key that the quorum needs": {1, func(r *nodeReport) {
 			r.node, r.power, r.starting, r.keyRemoved = nil, 150, true, true
 		}, 450, CauseTooLittlePower, "a handover has removed the key on validator-0"},
+		"a handover of the only peer of a node in block sync": {4, func(r *nodeReport) {
+			if r.name == "validator-0" {
+				r.power, r.node.CatchingUp, r.node.Peers = 700, true, 0
+				return
+			}
+			r.node, r.starting, r.keyRemoved = nil, true, true
+		}, 1000, CauseTooLittlePower, "a handover has removed the key on validator-1"},
 		"another key in the Secret": {2, func(r *nodeReport) {
 			r.node, r.starting, r.keyMismatchMessage = nil, true, "its Secret holds only the public key"
 		}, 400, CauseKeyMismatch, "the staked key is missing on validator-0, validator-1"},
