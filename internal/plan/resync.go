@@ -50,8 +50,9 @@ func CheckResync(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, valid
 		if IsAwaitingKey(vnet, validator.Ordinal) {
 			// The key moves between two ValidatorNetworks, and this one is the destination, so the node's volume may be
 			// emptied. Do not suggest that in the source network: there, the volume holds the record that the key has
-			// moved away.
-			advice = remedy.New("%s; to repair the node in this network, %s", advice, remedy.EmptyVolume.WithText("give it an empty volume"))
+			// moved away. An empty volume is not enough if the binary cannot replay the blocks below an upgrade.
+			advice = remedy.New("%s; to repair the node in this network, %s; if it cannot replay the chain, %s", advice,
+				remedy.EmptyVolume.WithText("give it an empty volume"), remedy.RestoreData.WithText("fill that volume from a snapshot"))
 		}
 		return fault.New(fault.Refused, "another network has the key of %s", displayName).WithAdvice("%s", advice)
 	case validator.StakingRecord.Status == chain.Tombstoned:

@@ -272,6 +272,7 @@ func (w *world) emptyVolume(m message) bool {
 	}
 	switch v := w.validators[m.failed.Validator]; {
 	case v.elsewhere == nil:
+	case m.failed.resyncs() && v.disk.Diverged: // another replay would end at the same block
 	case m.failed.resyncs() && v.disk.Executed > 0 && !w.follows(v):
 		w.replaceVolume(v)
 		w.extendFaults(w.restartTime())
