@@ -94,6 +94,8 @@ func (w *world) applies(r request) bool {
 		return w.needsData(v) || !w.startedWithoutKey(v) && (!w.follows(v) || w.entry(v).Transition != nil)
 	case r.Kind == history.Recover || r.Kind == history.RecoverImage:
 		return w.halted()
+	case r.Kind == history.TakeKey && w.lacksKey(v) && w.haltBlocksRelease(v):
+		return false
 	case r.Kind == history.TakeKey || r.Kind == history.Unjail:
 		return v.elsewhere == nil
 	case r.Kind == history.Replace: // the model's further keys belong to the external validators

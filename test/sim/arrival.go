@@ -63,6 +63,17 @@ func (w *world) releaseKey(a history.Action, v *validator) (continues bool) {
 	return true
 }
 
+// haltBlocksRelease reports whether the chain has halted before the source could see the key silent, and print a height.
+func (w *world) haltBlocksRelease(v *validator) bool {
+	key, height := w.chain.Validator(v.operator).Key, w.chain.Height()
+	for h := max(1, height-silentBlocks); h < height; h++ {
+		if w.chain.Commit(h).Signed(key) {
+			return w.halted()
+		}
+	}
+	return false
+}
+
 // arrivalCommand makes a job run handover --in.
 func (w *world) arrivalCommand(j *job, a history.Action, v *validator) {
 	j.common.Operation, j.common.Side = operation.Handover, step.SideIn
