@@ -60,9 +60,10 @@ func (c fakeChain) Node(ctx context.Context, endpoint chain.Endpoint) (node chai
 	return node, err
 }
 
-// Links implements chain.PeerReporter. The nodes form a full mesh.
+// Links implements chain.PeerReporter.
 func (c fakeChain) Links(_ context.Context, endpoint chain.Endpoint) (links chain.PeerConnections, err error) {
 	links.ID = string(endpoint)
+	own, _ := strconv.Atoi(links.ID) // an endpoint without an ordinal takes the first place in a line
 	c.fake.Change(func() {
 		for ordinal, validator := range c.fake.Validators {
 			switch id, down := strconv.Itoa(ordinal), validator.IsUnreachable || validator.Pod == nil; {
@@ -71,6 +72,7 @@ func (c fakeChain) Links(_ context.Context, endpoint chain.Endpoint) (links chai
 			case id == links.ID && validator.HasNoPeers:
 				links.Peers = nil
 				return
+			case c.fake.IsLine && ordinal != own-1 && ordinal != own+1:
 			case id != links.ID && !down && !validator.HasNoPeers:
 				links.Peers = append(links.Peers, chain.Peer{ID: id})
 			}

@@ -93,6 +93,8 @@ type Fake struct {
 	BlocksUntilJail int64
 	// ExternalPower is the voting power of a signing validator outside this network, or 0 if there is none.
 	ExternalPower int64
+	// IsLine connects each node only to the nodes with the adjacent ordinals. Otherwise the nodes form a full mesh.
+	IsLine bool
 	// UpgradeHeight is the height at which the chain has applied every upgrade, or 0 if it has not.
 	UpgradeHeight int64
 
