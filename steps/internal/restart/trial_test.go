@@ -54,7 +54,7 @@ func TestWhichTrialOfASilentValidatorGetsALateDeadline(t *testing.T) {
 		"no time for a rollback":      {func(f *steptest.Fake, _ *transition) { f.BlocksUntilJail = 29 }, 0},
 		"the chain is halted":         {func(f *steptest.Fake, _ *transition) { f.LastBlock = steptest.LongPastHeight }, 0},
 		"it has a deadline":           {func(_ *steptest.Fake, t *transition) { t.JailHeight = 1 }, 1},
-		"it pauses the chain":         {func(_ *steptest.Fake, t *transition) { t.Pause = true }, 0},
+		"an accepted pause has ended": {func(_ *steptest.Fake, t *transition) { t.Pause = true }, steptest.StartHeight + 30},
 		"it has no rollback":          {func(_ *steptest.Fake, t *transition) { t.NoRollback = true }, 0},
 		"it waits for a new key":      {func(_ *steptest.Fake, t *transition) { t.Kind = v1alpha1.TransitionHandover }, 0},
 	} {
