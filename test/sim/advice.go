@@ -239,7 +239,11 @@ func (w *world) carryOut(m message, do func(remedy.Command) bool) (changed bool)
 			}
 		}
 	})
-	if changed {
+	switch {
+	case !changed:
+	case w.halted() && m.names(remedy.Recover()): // the user restarts the nodes next, and does not wait for the kubelet
+		w.sleep(time.Second)
+	default:
 		w.sleep(max(time.Second, time.Until(w.faultsUntil)))
 	}
 	return changed
