@@ -177,9 +177,9 @@ func (r *Runner) setMissingJailDeadline(ctx context.Context, snapshot *census.Ce
 		return nil
 	}
 	blocksUntilJail := gate.JailBudgetIfKnown(ctx, r.session, snapshot, validator)
-	// Set no deadline unless there is time for a rollback. A node that has started also needs the time of one restart
-	// to show that it signs.
-	if blocksUntilJail < r.RestartBlocks(snapshot) || !failsToStart && blocksUntilJail < 2*r.RestartBlocks(snapshot) {
+	// A node that has started gets a deadline only if there is time to show that it signs, and then for a rollback. A pod
+	// that cannot start gains nothing from a wait, and its rollback may be faster than expected.
+	if blocksUntilJail <= 0 || !failsToStart && blocksUntilJail < 2*r.RestartBlocks(snapshot) {
 		return nil
 	}
 	return r.EditTransitions(ctx, roster.Ordinals{validator.Ordinal},

@@ -46,8 +46,8 @@ func TestWhichTrialOfASilentValidatorGetsALateDeadline(t *testing.T) {
 	}{
 		"its node is synced":          {func(*steptest.Fake, *transition) {}, steptest.StartHeight + 30},
 		"its new pod crashes":         {crash, steptest.StartHeight + 30},
-		"it crashes with little time": {func(f *steptest.Fake, t *transition) { crash(f, t); f.BlocksUntilJail = 15 }, steptest.StartHeight + 15},
-		"it crashes with no time":     {func(f *steptest.Fake, t *transition) { crash(f, t); f.BlocksUntilJail = 14 }, 0},
+		"it crashes with little time": {func(f *steptest.Fake, t *transition) { crash(f, t); f.BlocksUntilJail = 14 }, steptest.StartHeight + 14},
+		"it crashes with no time":     {func(f *steptest.Fake, t *transition) { crash(f, t); f.BlocksUntilJail = 0 }, 0},
 		"its old pod crashes":         {func(f *steptest.Fake, t *transition) { crash(f, t); t.Pod = string(f.Validators[0].Pod.UID) }, 0},
 		"its node catches up":         {func(f *steptest.Fake, _ *transition) { f.Validators[0].CatchingUp = true }, 0},
 		"it signs":                    {func(f *steptest.Fake, _ *transition) { f.Validators[0].Signs = nil }, 0},
