@@ -100,7 +100,8 @@ func checkBase(check holds, w world, f *Planner) {
 	if migrated {
 		check(base != "a" && !f.MayRollBackTo(0, "a"), "4: migrated data wins")
 	}
-	if !w.irreversible && w.change != v1alpha1.RolloutFailed {
+	crashesWithNewRevision := w.crashes && w.proven[2] != '-' && w.proven[2] != w.pods[2] && f.RequiredRevision(2) == w.name(2, w.pods[2])
+	if !w.irreversible && w.change != v1alpha1.RolloutFailed && !crashesWithNewRevision {
 		check(power[base] == max(power["a"], power["b"], power["t"]), "4: voting power wins")
 	}
 }

@@ -73,6 +73,7 @@ func TestTheBaseOfASharedStatefulSet(t *testing.T) {
 	}
 	// A failed revision wins against one that a migration has left, but only if it works.
 	migratedOnce := world{pods: "baa", superseded: true}
+	crashLoop := units(func(u *workload.NodeState) { u.Pod = crashingPod }, 1, 2)
 	for name, c := range map[string]struct {
 		facts *Planner
 		want  string
@@ -88,6 +89,10 @@ func TestTheBaseOfASharedStatefulSet(t *testing.T) {
 		"so does an upgraded image":            {world{pods: "aab"}.with(upgradedFrom(), units(previousImage, 0, 1)), "b"},
 		"a working revision without a failure": {world{pods: "aab", proven: "aab"}.with(hasFailed("a")), "b"},
 		"a revision that has not failed":       {world{pods: "aab"}.with(hasFailed("a")), "b"},
+		"no new revision that crashes":         {world{pods: "att", proven: "aa-"}.with(crashLoop), "a"},
+		"a new revision that runs":             {world{pods: "att", proven: "aa-"}.with(), "t"},
+		"a proven revision that crashes":       {world{pods: "att", proven: "aat"}.with(crashLoop), "t"},
+		"a crash without any record":           {world{pods: "att"}.with(crashLoop), "t"},
 		"no failed revision without evidence":  {migratedOnce.with(hasFailed("b")), "a"},
 		"a failed revision that signs":         {migratedOnce.with(hasFailed("b"), signs), "b"},
 		"a failed revision that is proven":     {world{pods: "baa", proven: "baa", superseded: true}.with(hasFailed("b")), "b"},

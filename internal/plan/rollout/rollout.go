@@ -174,7 +174,8 @@ func (f *Planner) decisionFor(node int) *statefulSetDecision {
 // candidate describes a revision that some nodes of a StatefulSet need, for ranking it against the other revisions.
 type candidate struct {
 	isUpgraded   bool  // it does not predate a chain upgrade
-	works        bool  // it is not recorded as failed, or a node has worked with it anyway
+	hasFailed    bool  // it is recorded as failed, or a node crashes with it
+	hasWorked    bool  // a node has worked with it
 	isTemplate   bool  // it is the StatefulSet's current pod template
 	power, nodes int64 // the voting power and the number of the nodes that need the revision
 }
@@ -196,9 +197,9 @@ func (f *Planner) chooseStatefulSetBase(decision *statefulSetDecision) {
 			option.power += entry.Power
 		}
 		// A revision that is recorded as failed may still work, because the failure can have had another cause.
-		hasWorked := proven != revision ||
+		option.hasWorked = option.hasWorked || proven != revision ||
 			f.recordedRevision(ordinal) == revision || entry != nil && entry.Signing
-		option.works = option.works || !network.IsRevisionFailed(f.vnet, revision) || hasWorked
+		option.hasFailed = option.hasFailed || network.IsRevisionFailed(f.vnet, revision) || f.crashesWithNewRevision(ordinal, revision)
 		option.isUpgraded = UpgradeThatOutdates(f.vnet, revision, "") == nil && UpgradeThatOutdatesPod(f.vnet, state) == nil
 		option.isTemplate = revision == state.TemplateRevision
 		candidates[revision] = option
@@ -209,7 +210,7 @@ func (f *Planner) chooseStatefulSetBase(decision *statefulSetDecision) {
 		// The criteria are compared in this order.
 		rank := []int64{
 			score(option.isUpgraded),
-			score(option.works),
+			score(option.hasWorked || !option.hasFailed),
 			score(opensData),
 			score(!network.IsRevisionFailed(f.vnet, revision)),
 			option.power,
@@ -220,6 +221,14 @@ func (f *Planner) chooseStatefulSetBase(decision *statefulSetDecision) {
 			decision.base, bestRank = revision, rank
 		}
 	}
+}
+
+// crashesWithNewRevision reports whether a node has worked with another revision, and cannot start with the given one.
+// No run records such a failure if a lost pod has received the revision, for example under OnDelete.
+func (f *Planner) crashesWithNewRevision(node int, revision string) bool {
+	state := f.states.ByOrdinal[node]
+	return state.Pod != nil && state.PodRevision == revision && f.HasLeftRecordedRevision(node) &&
+		workload.IsCrashLooping(state.Pod) && !f.revisionCanStart(node)
 }
 
 func score(b bool) int64 {
