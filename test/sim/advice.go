@@ -213,7 +213,10 @@ func (w *world) concede(m message, tried attempts) bool {
 	if m.asksFor(remedy.ChooseCount) && w.follow(message{remedy.Scale(w.ownStaked()).Advice(), nil}, tried) {
 		return true
 	}
-	if w.halted() && w.carryOut(m, func(c remedy.Command) bool { return c.Task() == remedy.FixNode && w.forEach(w.restoreData) }) {
+	restores := func(c remedy.Command) bool {
+		return (c.Task() == remedy.RestoreData || c.Task() == remedy.FixNode && w.halted()) && w.forEach(w.restoreData)
+	}
+	if w.carryOut(m, restores) {
 		return w.continueWith(m, tried, true)
 	}
 	if m.asksFor(remedy.Wait) && tried.first(remedy.Wait) {

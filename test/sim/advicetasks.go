@@ -44,8 +44,11 @@ func (w *world) repair(t remedy.Task, m message) bool {
 		return w.emptyVolume(m)
 	case remedy.MountVolume:
 		return w.mountVolumes()
-	case remedy.RestoreData:
-		return w.forEach(w.restoreData)
+	case remedy.RestoreData: // for a staked validator, the user first tries a command that saves this work
+		return w.forEach(func(v *validator) bool {
+			prefersCommand := m.names(remedy.Replace(v.name)) && w.chain.Validator(v.operator).Power > 0
+			return !prefersCommand && w.restoreData(v)
+		})
 	case remedy.FixTemplate, remedy.FixNode:
 		return w.correct()
 	case remedy.UseCurrentImage:

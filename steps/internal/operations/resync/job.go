@@ -45,6 +45,8 @@ type jobReplacer struct {
 
 // sharedStatefulSetAdvice returns the advice for a pod that shares its StatefulSet, and so cannot be stopped alone.
 func sharedStatefulSetAdvice(observed *census.Census, validator census.Validator) remedy.Advice {
+	restore := remedy.New("%s, and keep the current priv_validator_state.json",
+		remedy.RestoreData.WithText("restore the chain data from a backup of its volume"))
 	switch layout := observed.NodeStates.Layout; {
 	case roster.IsFollower(validator.Ordinal): // a non-validator node, such as a sentry
 		return remedy.New("a follower has no signing state, so let it sync on an empty volume: %s",
@@ -53,10 +55,9 @@ func sharedStatefulSetAdvice(observed *census.Census, validator census.Validator
 		return remedy.New("the signer has the signing state, so let the node sync on an empty volume while another node signs: %s",
 			remedy.Kubectl("delete pvc/CLAIM pod/%s", layout.PodName(validator.Ordinal)))
 	case observed.IsHalted(): // replacing a validator needs a running chain
-		return remedy.New("%s, and keep the current priv_validator_state.json",
-			remedy.RestoreData.WithText("restore the chain data from a backup of its volume"))
+		return restore
 	default:
-		return remedy.New("start the nodes through rollcall-node, or replace the validator: %s", remedy.Replace(layout.Name(validator.Ordinal)))
+		return remedy.New("%s; or start the nodes through rollcall-node, or replace the validator: %s", restore, remedy.Replace(layout.Name(validator.Ordinal)))
 	}
 }
 
