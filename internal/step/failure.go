@@ -105,13 +105,31 @@ func (s *Session) recordFailureBeforeLock(ctx context.Context, err error) {
 	message := s.failureMessage(ctx, err)
 	ctx, cancel := context.WithTimeout(ctx, recordTimeout)
 	defer cancel()
+	endedHolder := s.endedLockHolder(ctx)
 	// Token is the lock's fencing token, which rises with each acquisition. This write reuses the latest recorded token.
 	_, err = s.Store.UpdateStatus(ctx, max(s.Network.Status.Token, s.Network.Spec.Token), func(n *v1alpha1.ValidatorNetwork) bool {
-		return network.RecordFailureBeforeLock(n, string(s.Common.Operation), code, message, s.Now())
+		return network.RecordFailureBeforeLock(n, endedHolder, string(s.Common.Operation), code, message, s.Now())
 	})
 	if err != nil && !fault.HasCode(err, fault.LockLost) {
 		s.Log.Warn("cannot record the failure", "error", err)
 	}
+}
+
+// endedLockHolder returns status.lockHolder if that run is known to have ended, and otherwise "". The status names a
+// dead run until a repair takes over its lock.
+func (s *Session) endedLockHolder(ctx context.Context) string {
+	if s.Network.Status.LockHolder == "" {
+		return ""
+	}
+	networkLock, err := s.NewReadOnlyLock(s.Network)
+	if err != nil {
+		return ""
+	}
+	state, err := networkLock.InspectHolder(ctx)
+	if err != nil || state.IsBusy() {
+		return ""
+	}
+	return s.Network.Status.LockHolder
 }
 
 // recordFailure writes a step's failure to the ValidatorNetwork's status, unless another run has taken over the lock.

@@ -151,10 +151,12 @@ func TestARefusalBeforeTheLockStallsUntilTheWorkIsGone(t *testing.T) {
 	s := unstaked()
 	stalled := func() bool { return meta.IsStatusConditionTrue(s.n.Status.Conditions, v1alpha1.ConditionStalled) }
 	fail := func() bool {
-		return network.RecordFailureBeforeLock(s.n, operation.Upgrade, fault.Refused, remedy.Text("another key"), s.o.Now)
+		return network.RecordFailureBeforeLock(s.n, "bob: upgrade", operation.Upgrade, fault.Refused, remedy.Text("another key"), s.o.Now)
 	}
 	s.n.Status.LockHolder = "ada: roll"
 	require.False(t, fail(), "the run in progress reports its own result")
+	s.n.Status.LockHolder = "bob: upgrade"
+	require.True(t, fail(), "a run that has ended reports nothing")
 	s.n.Status.LockHolder = ""
 	require.True(t, fail())
 	require.True(t, stalled())

@@ -145,9 +145,10 @@ func CountSuccess(n *v1alpha1.ValidatorNetwork, now time.Time) {
 
 // RecordFailureBeforeLock counts a repair that failed before it acquired the lock. If a safety check refused the
 // repair, it also sets the Stalled condition. For other failures, reconcile sets Stalled once they repeat. While
-// another run holds the lock, nothing is recorded and the result is false.
-func RecordFailureBeforeLock(n *v1alpha1.ValidatorNetwork, operation string, code fault.Code, message remedy.Advice, now time.Time) bool {
-	if n.Status.LockHolder != "" {
+// another run holds the lock, nothing is recorded and the result is false. The exception is endedHolder, a value of
+// status.lockHolder whose run is known to have ended, and so reports no result.
+func RecordFailureBeforeLock(n *v1alpha1.ValidatorNetwork, endedHolder, operation string, code fault.Code, message remedy.Advice, now time.Time) bool {
+	if n.Status.LockHolder != "" && n.Status.LockHolder != endedHolder {
 		return false
 	}
 	countRun(n, v1alpha1.Attempt{Operation: operation, Reason: code.String(), Message: clipMessage(message.String())}, now)
