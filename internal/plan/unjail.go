@@ -19,14 +19,20 @@ import (
 
 // MakeUnjail plans the return of one validator to the consensus set. If the validator is not jailed, the plan has no
 // transaction, and only its signatures are verified.
-func MakeUnjail(observed *census.Census, desired roster.Ordinals, ordinal int) (*Plan, error) {
+func MakeUnjail(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, desired roster.Ordinals, ordinal int) (*Plan, error) {
 	validator, displayName := observed.Get(ordinal), observed.DisplayName(ordinal)
 	switch {
 	case validator == nil || !desired.Has(ordinal):
 		return nil, fault.New(fault.Refused, "%s is not a member of the network", displayName).WithAdvice("list the members: %s", remedy.Status())
 	case validator.HasMovedKey():
-		return nil, fault.New(fault.Refused, "another network has the key of %s", displayName).
-			WithAdvice("run %s in that network", remedy.Unjail("NAME").WithoutCallerFlags())
+		advice := remedy.New("run %s in that network", remedy.Unjail("NAME").WithoutCallerFlags())
+		if IsAwaitingKey(vnet, ordinal) { // the source may have released the key already, and then cannot unjail either
+			arrival := remedy.Handover(observed.NodeStates.Layout.Name(ordinal)).
+				WithParameter(operation.ParamSide, "in").
+				WithParameter(operation.ParamMinSigningHeight, "HEIGHT")
+			advice = remedy.New("%s; if that network has released the key, first finish the move with %s", advice, arrival)
+		}
+		return nil, fault.New(fault.Refused, "another network has the key of %s", displayName).WithAdvice("%s", advice)
 	case validator.StakingRecord.Status == chain.Tombstoned:
 		return nil, tombstonedError(observed.NodeStates.Layout, ordinal)
 	case !validator.IsStaked() && validator.StakingRecord.Stakeless:

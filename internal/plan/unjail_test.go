@@ -2,6 +2,7 @@ package plan_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -23,11 +24,21 @@ func TestOnlyAnExternalValidatorIsDisplaced(t *testing.T) {
 
 func TestWhichValidatorMayBeUnjailed(t *testing.T) {
 	for status, cause := range map[chain.Status]string{chain.Tombstoned: "is tombstoned", chain.Unstaked: "has no stake"} {
-		_, err := plan.MakeUnjail(running(4).add(4, status).Census, first(t, 5), 4)
+		_, err := plan.MakeUnjail(&v1alpha1.ValidatorNetwork{}, running(4).add(4, status).Census, first(t, 5), 4)
 		require.ErrorContains(t, err, cause)
 	}
-	_, err := plan.MakeUnjail(running(4).add(4, chain.Jailed).Census, first(t, 4), 4)
+	_, err := plan.MakeUnjail(&v1alpha1.ValidatorNetwork{}, running(4).add(4, chain.Jailed).Census, first(t, 4), 4)
 	require.ErrorContains(t, err, "is not a member")
+}
+
+func TestOnlyTheDestinationOfAKeyIsAdvisedToFinishItsMove(t *testing.T) {
+	for _, isSource := range []bool{false, true} {
+		vnet := &v1alpha1.ValidatorNetwork{}
+		vnet.Status.Roster = []v1alpha1.RosterEntry{{Ordinal: 4, State: v1alpha1.BondState(chain.Moved), RemoteSigner: isSource}}
+		_, err := plan.MakeUnjail(vnet, running(4).add(4, chain.Moved).Census, first(t, 5), 4)
+		require.ErrorContains(t, err, "another network has the key")
+		require.Equal(t, !isSource, strings.Contains(err.Error(), "handover validator-4 --in"), err)
+	}
 }
 
 func TestAJailedValidatorNeedsASyncedNodeInASoundPod(t *testing.T) {
@@ -88,7 +99,7 @@ func TestARefusedUnjailAdvisesWhatCanChangeItsPower(t *testing.T) {
 		"a silent validator": {running(4).silent(2).holds(4, chain.Jailed, power), "fix the validators that are not signing"},
 		"a large stake":      {running(4).holds(4, chain.Jailed, 2*power), "kubectl rollcall replace validator-4"},
 	} {
-		_, err := plan.MakeUnjail(c.network.Census, first(t, 5), 4)
+		_, err := plan.MakeUnjail(&v1alpha1.ValidatorNetwork{}, c.network.Census, first(t, 5), 4)
 		require.ErrorContains(t, err, "unjailing validator-4", name)
 		require.ErrorContains(t, err, c.advice, name)
 		require.NotContains(t, err.Error(), "spec.stake.amount", name)

@@ -25,7 +25,7 @@ func Plan(ctx context.Context, s *step.Session) (step.Result, error) {
 	if err != nil {
 		return step.Result{}, err
 	}
-	unjailPlan, err := plan.MakeUnjail(observed, s.DesiredValidators, ordinal)
+	unjailPlan, err := plan.MakeUnjail(s.Network, observed, s.DesiredValidators, ordinal)
 	if err != nil {
 		return step.Result{}, err
 	}
