@@ -193,14 +193,23 @@ func (w *world) restoreUnstakedKey(v *validator) bool {
 func (w *world) supplyNewKey(v *validator) bool {
 	wanted := w.chain.Validator(v.operator).Key
 	if t := w.entry(v).Transition; t != nil && t.ToKey != "" && t.ToKey != t.FromKey {
+		if w.halted() && wanted != t.ToKey && w.startedWithoutKey(v) {
+			return false // the rotation needs a block, for which the node must first start with the staked key
+		}
 		wanted = t.ToKey
 	} else if !v.arriving {
 		return false
 	}
-	if key, private := keyIn(v.cluster.Secret(secretName(v.index))); private && key.address == wanted || v.signerKey != "" || v.elsewhere != nil {
+	switch key, private := keyIn(v.cluster.Secret(secretName(v.index))); {
+	case v.elsewhere != nil:
 		return false
+	case v.signerKey == wanted && key.address != wanted: // the remote signer has the private half
+		w.replaceSecret(v, publicEntry, consensusKeyOf(wanted).public)
+	case v.signerKey != "" || private && key.address == wanted:
+		return false
+	default:
+		w.putPrivateKey(v, wanted)
 	}
-	w.putPrivateKey(v, wanted)
 	v.released = release{}
 	w.awaitKubelet(v)
 	return true

@@ -110,8 +110,11 @@ func (w *world) putKey(v *validator, address string) {
 }
 
 func (w *world) putPrivateKey(v *validator, address string) {
-	i := slices.IndexFunc(consensusKeys(), func(k consensusKey) bool { return k.address == address })
-	w.replaceSecret(v, privateEntry, consensusKeys()[i].private)
+	w.replaceSecret(v, privateEntry, consensusKeyOf(address).private)
+}
+
+func consensusKeyOf(address string) consensusKey {
+	return consensusKeys()[slices.IndexFunc(consensusKeys(), func(k consensusKey) bool { return k.address == address })]
 }
 
 // submit makes a job the run of tx submit. The plugin's own checks are left out, because the run
