@@ -79,7 +79,7 @@ func (f *Planner) rollbackRevision(node int) string {
 	switch {
 	case mustNotUndoPodRevision && !f.isSuperseded(node, state.PodRevision):
 		return state.PodRevision
-	case f.isSuperseded(node, proven), (crashes || isDownWithoutPower) && sharesSet && !network.IsRevisionFailed(f.vnet, f.BaseRevision(node)):
+	case f.isSuperseded(node, proven), (crashes || isDownWithoutPower) && sharesSet && f.decisionFor(node).baseWorks:
 		return f.BaseRevision(node)
 	case !sharesSet && (crashes && isDownWithoutPower && f.recordedRevision(node) == "" || f.leavesPrematureImage(node)):
 		// No revision is known to work, so the node keeps the template. It has no voting power, so a rollback would not

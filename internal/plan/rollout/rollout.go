@@ -141,6 +141,7 @@ func sameCause(a, b *corev1.ContainerStateTerminated) bool {
 type statefulSetDecision struct {
 	nodes      roster.Ordinals
 	base       string   // the revision that suits all of its nodes best
+	baseWorks  bool     // base is not recorded as failed, or a node has worked with it anyway
 	superseded []string // the revisions that may be unable to open the migrated data of one of its nodes
 }
 
@@ -212,13 +213,14 @@ func (f *Planner) chooseStatefulSetBase(decision *statefulSetDecision) {
 			score(option.isUpgraded),
 			score(option.hasWorked || !option.hasFailed),
 			score(opensData),
+			score(option.power > 0), // a revision that only nodes without voting power run may never have been tried
 			score(!network.IsRevisionFailed(f.vnet, revision)),
 			option.power,
 			option.nodes,
 			score(!option.isTemplate),
 		}
 		if slices.Compare(rank, bestRank) > 0 {
-			decision.base, bestRank = revision, rank
+			decision.base, decision.baseWorks, bestRank = revision, option.works, rank
 		}
 	}
 }
