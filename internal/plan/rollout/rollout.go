@@ -141,7 +141,7 @@ func sameCause(a, b *corev1.ContainerStateTerminated) bool {
 type statefulSetDecision struct {
 	nodes      roster.Ordinals
 	base       string   // the revision that suits all of its nodes best
-	baseWorks  bool     // base is not recorded as failed, or a node has worked with it anyway
+	baseWorks  bool     // base has not failed, or a node has worked with it anyway
 	superseded []string // the revisions that may be unable to open the migrated data of one of its nodes
 }
 
@@ -181,6 +181,9 @@ type candidate struct {
 	power, nodes int64 // the voting power and the number of the nodes that need the revision
 }
 
+// works reports whether the revision can be expected to work. A failure can have had another cause than the revision.
+func (c candidate) works() bool { return c.hasWorked || !c.hasFailed }
+
 // chooseStatefulSetBase sets the base revision of a StatefulSet by rule 4 of the package comment.
 func (f *Planner) chooseStatefulSetBase(decision *statefulSetDecision) {
 	candidates := map[string]candidate{}
@@ -197,7 +200,6 @@ func (f *Planner) chooseStatefulSetBase(decision *statefulSetDecision) {
 		if entry != nil {
 			option.power += entry.Power
 		}
-		// A revision that is recorded as failed may still work, because the failure can have had another cause.
 		option.hasWorked = option.hasWorked || proven != revision ||
 			f.recordedRevision(ordinal) == revision || entry != nil && entry.Signing
 		option.hasFailed = option.hasFailed || network.IsRevisionFailed(f.vnet, revision) || f.crashesWithNewRevision(ordinal, revision)
@@ -211,7 +213,7 @@ func (f *Planner) chooseStatefulSetBase(decision *statefulSetDecision) {
 		// The criteria are compared in this order.
 		rank := []int64{
 			score(option.isUpgraded),
-			score(option.hasWorked || !option.hasFailed),
+			score(option.works()),
 			score(opensData),
 			score(option.power > 0), // a revision that only nodes without voting power run may never have been tried
 			score(!network.IsRevisionFailed(f.vnet, revision)),
@@ -220,7 +222,7 @@ func (f *Planner) chooseStatefulSetBase(decision *statefulSetDecision) {
 			score(!option.isTemplate),
 		}
 		if slices.Compare(rank, bestRank) > 0 {
-			decision.base, decision.baseWorks, bestRank = revision, option.works, rank
+			decision.base, decision.baseWorks, bestRank = revision, option.works(), rank
 		}
 	}
 }
