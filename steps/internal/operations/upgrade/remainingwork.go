@@ -168,7 +168,7 @@ func (obs *Observation) remainingWorkOfNode(ctx context.Context, snapshot *censu
 	case rollout.UpgradeThatOutdatesNextPod(vnet, state) != nil && obs.nextPodNeedsNewBinary(ordinal):
 		work = "a lost pod of " + obs.NodeStates.Layout.Workload(ordinal).String() + " would get the previous binary"
 		// The next pod's revision comes from the StatefulSet's status, which is stale right after an upgrade's last write.
-		if canFixTemplate(vnet, record, state) && !obs.NodeStates.HasUnobservedChange() {
+		if canFixTemplate(vnet, record, state) && !state.HasUnobservedChange {
 			return work, true
 		}
 	case rollout.UpgradeThatOutdatesPod(vnet, state) != nil && work == "":
