@@ -64,8 +64,8 @@ func validatorsToRestart(ctx context.Context, session *step.Session, nodeStates 
 		if runsWithUnacceptedKey(ctx, session, o) {
 			name := session.Layout.Name(o)
 			handover := remedy.Handover(name).WithParameter(operation.ParamSide, "in").WithParameter(operation.ParamMinSigningHeight, "HEIGHT")
-			session.Log.Warn(remedy.New("%s is not restarted, because its node runs with a key that no handover has accepted; "+
-				"once the chain runs, finish the move with that key in the Secret (%s), then run: %s", name, handover, remedy.Roll(name)).String())
+			session.Warn(remedy.New("%s is not restarted, because its node runs with a key that no handover has accepted; "+
+				"once the chain runs, finish the move with that key in the Secret (%s), then run: %s", name, handover, remedy.Roll(name)))
 			return true
 		}
 		rosterEntry := network.RosterEntryOf(session.Network, o)
