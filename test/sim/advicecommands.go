@@ -88,10 +88,8 @@ func (w *world) applies(r request) bool {
 	case r.changesKey() || r.Kind == history.HandoverOut:
 		t := w.entry(v).Transition
 		return w.lacksKey(v) || t != nil && (t.Kind == v1alpha1.TransitionHandover || t.Kind == v1alpha1.TransitionRotate)
-	case r.resyncs() && v.elsewhere != nil && !v.arriving:
-		return false
 	case r.resyncs():
-		return w.needsData(v) || !w.startedWithoutKey(v) && (!w.follows(v) || w.entry(v).Transition != nil)
+		return w.wouldResync(v)
 	case r.Kind == history.Recover || r.Kind == history.RecoverImage:
 		return w.halted()
 	case r.Kind == history.TakeKey && w.lacksKey(v) && w.haltBlocksRelease(v):
@@ -102,6 +100,14 @@ func (w *world) applies(r request) bool {
 		return !w.Sole
 	}
 	return true
+}
+
+// wouldResync reports whether the user takes a node's data for the cause of its problem.
+func (w *world) wouldResync(v *validator) bool {
+	if v.elsewhere != nil && !v.arriving {
+		return false
+	}
+	return w.needsData(v) || !w.startedWithoutKey(v) && (!w.follows(v) || w.entry(v).Transition != nil)
 }
 
 // requestOf fills in the placeholders of a command.

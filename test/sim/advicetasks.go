@@ -39,16 +39,13 @@ func (w *world) repair(t remedy.Task, m message) bool {
 	case remedy.StartSigner:
 		return w.forEach(w.connectSigner)
 	case remedy.StopSigner:
-		return m.failed != nil && m.asksFor(remedy.SetParameter) && w.stopSigner(w.validators[m.failed.Validator])
+		return w.stopSignerIfAsked(m)
 	case remedy.EmptyVolume:
 		return w.emptyVolume(m)
 	case remedy.MountVolume:
 		return w.mountVolumes()
-	case remedy.RestoreData: // for a staked validator, the user first tries a command that saves this work
-		return w.forEach(func(v *validator) bool {
-			prefersCommand := m.names(remedy.Replace(v.name)) && w.chain.Validator(v.operator).Power > 0
-			return !prefersCommand && w.restoreData(v)
-		})
+	case remedy.RestoreData:
+		return w.restoreBackups(m)
 	case remedy.FixTemplate, remedy.FixNode:
 		return w.correct()
 	case remedy.UseCurrentImage:
@@ -65,6 +62,18 @@ func (w *world) repair(t remedy.Task, m message) bool {
 		return before != w.maxValidators()
 	}
 	return false
+}
+
+// restoreBackups restores the nodes' data. For a staked validator, the user first tries a command that saves this work.
+func (w *world) restoreBackups(m message) bool {
+	return w.forEach(func(v *validator) bool {
+		prefersCommand := m.names(remedy.Replace(v.name)) && w.chain.Validator(v.operator).Power > 0
+		return !prefersCommand && w.restoreData(v)
+	})
+}
+
+func (w *world) stopSignerIfAsked(m message) bool {
+	return m.failed != nil && m.asksFor(remedy.SetParameter) && w.stopSigner(w.validators[m.failed.Validator])
 }
 
 func (w *world) forEach(change func(*validator) bool) (changed bool) {
