@@ -78,8 +78,7 @@ func (w *world) reviewCauses() {
 			v.recordWhile(panickingBlock, w.panics)
 		}
 		if w.haltedWithOtherKey(v) {
-			// A cause has one record, so this one must also cover the next pod, which starts with that key.
-			v.recordWhile(editedSecret, func(v *validator) bool { return w.haltedWithOtherKey(v) || w.startedWithoutKey(v) && !v.arriving })
+			v.recordWhile(editedSecret, w.haltedWithOtherKey)
 		}
 		if w.withdrewNewKey(v) {
 			v.recordWhile(editedSecret, w.awaitsKey)

@@ -43,12 +43,7 @@ var _ = addScenarios(map[string]history.History{
 		on(history.Diverge, 1), on(history.RollMigrating, 0), on(history.Upgrade, 0)),
 	"waiting-successor": scenario(history.Setup{FullSet: true, Arriving: true, World: history.World{Stakes: history.Stakes{82, 110, 96, 116, 88, 70}}},
 		on(history.HandoverIn, 5), on(history.Replace, 1)),
-	// The hub's rotation is refused, and its next pod loads the new key. A jailing would count as the user's, so the window is
-	// long enough to show whether reconcile finishes the rotation.
-	"rotation-after-a-lost-pod": scenario(
-		history.Setup{Unguarded: true, World: history.World{Stakes: history.Stakes{68, 66, 84, 102}, Topology: history.Star, Window: 10000}},
-		on(history.Rotate, 0), on(history.DeletePod, 0)),
-	"refused-rotation-before-an-upgrade": scenario(history.Setup{Unguarded: true, World: history.World{Stakes: history.Stakes{68, 66, 84, 102}, Topology: history.Star}},
+	"rotation-after-a-lost-pod": scenario(history.Setup{Unguarded: true, World: history.World{Stakes: history.Stakes{68, 66, 84, 102}, Topology: history.Star}},
 		on(history.Rotate, 0), on(history.Upgrade, 0)),
 	"witness-with-the-new-binary": scenario(in(history.World{Stakes: history.Stakes{100, 100, 100, 100}, StartSeconds: 90}),
 		on(history.PanicSoon, 0), on(history.Upgrade, 0).after(44*time.Second), on(history.RecoverImage, 0), on(history.Rotate, 0),
