@@ -188,8 +188,8 @@ func (h HaltHeightChange) CheckNotTooLate(vnet *v1alpha1.ValidatorNetwork, obser
 }
 
 // MissedHaltHeight returns an entry of spec.upgrades whose halt height the chain has passed without upgrading, or
-// nil. If a later upgrade is recorded, or a pod has the entry's image, the upgrade took place and the result is
-// nil.
+// nil. If a later upgrade is recorded, or a validator signs with the entry's image, the upgrade took place and the
+// result is nil. A pod that only has the image proves nothing: it may have got the image early, and diverged at the height.
 func MissedHaltHeight(vnet *v1alpha1.ValidatorNetwork, observed *census.Census) *v1alpha1.UpgradeSpec {
 	var missed v1alpha1.UpgradeSpec
 	for _, entry := range rollout.FutureUpgrades(vnet) {
@@ -198,10 +198,10 @@ func MissedHaltHeight(vnet *v1alpha1.ValidatorNetwork, observed *census.Census) 
 		}
 	}
 	isLaterUpgrade := func(u v1alpha1.UpgradeStatus) bool { return u.Height >= missed.HaltHeight }
-	hasNewImage := func(validator census.Validator) bool {
-		return workload.NodeContainer(validator.Pod).Image == missed.Image
+	signsWithImage := func(validator census.Validator) bool {
+		return workload.NodeContainer(validator.Pod).Image == missed.Image && observed.CountsAsLive(validator.Identity.Address)
 	}
-	if missed.HaltHeight == 0 || slices.ContainsFunc(vnet.Status.Upgrades, isLaterUpgrade) || slices.ContainsFunc(observed.Validators, hasNewImage) {
+	if missed.HaltHeight == 0 || slices.ContainsFunc(vnet.Status.Upgrades, isLaterUpgrade) || slices.ContainsFunc(observed.Validators, signsWithImage) {
 		return nil
 	}
 	return &missed

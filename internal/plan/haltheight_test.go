@@ -5,11 +5,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 	"github.com/rollcall-dev/rollcall/internal/plan"
@@ -67,4 +69,30 @@ func TestWhichTemplatesHaveAnotherHaltHeight(t *testing.T) {
 		5: {},                                          // no StatefulSet
 	}}}
 	require.Equal(t, roster.Ordinals{0, 2}, plan.PendingHaltHeight(n, facts, roster.Ordinals{0, 1, 2, 3, 4, 5}).TemplatesToEdit)
+}
+
+func TestOnlyASigningPodProvesAnUpgradeAtAHaltHeight(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		facts            facts
+		upgraded         roster.Ordinals
+		recorded, missed bool
+	}{
+		"no pod has the image":             {facts: running(4), missed: true},
+		"its only pod has stopped signing": {facts: running(4).silent(3), upgraded: roster.Ordinals{3}, missed: true},
+		"its only pod is jailed":           {facts: running(3).add(3, chain.Jailed), upgraded: roster.Ordinals{3}, missed: true},
+		"its only pod is a spare":          {facts: running(3).spares(1), upgraded: roster.Ordinals{3}, missed: true},
+		"a user has upgraded the pods":     {facts: running(4).silent(0), upgraded: roster.Ordinals{0, 1, 2, 3}},
+		"the upgrade is recorded":          {facts: running(4).silent(3), upgraded: roster.Ordinals{3}, recorded: true},
+	} {
+		n := network()
+		n.Spec.Upgrades = []v1alpha1.UpgradeSpec{plan.HaltHeightUpgradeSpec(50, "v2")}
+		if c.recorded {
+			n.Status.Upgrades = []v1alpha1.UpgradeStatus{{Name: "later", Height: 60}}
+		}
+		for _, o := range c.upgraded {
+			c.facts.Get(o).Pod = unitWith("v2", "b").Pod
+		}
+		assert.Equal(t, c.missed, plan.MissedHaltHeight(n, c.facts.Census) != nil, name)
+	}
 }
