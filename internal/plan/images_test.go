@@ -3,6 +3,7 @@ package plan_test
 import (
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -37,6 +38,38 @@ func TestAStagedImageIsNotCopied(t *testing.T) {
 		n.Spec.Upgrades = []v1alpha1.UpgradeSpec{{Name: "next", Image: c.upgrade}}
 		u := &workload.NodeStates{Layout: roster.LayoutOf(n), CopySourceImage: c.copied, ByOrdinal: map[int]workload.NodeState{0: unitWith("v1", "a"), 1: {TemplateImage: c.own}}}
 		require.Equal(t, c.refused, plan.CheckStatefulSetsMayStart(n, u, roster.Ordinals{0, 1}) != nil, name)
+	}
+}
+
+func TestAFailedTemplateIsNotCopied(t *testing.T) {
+	t.Parallel()
+	pending := func(revision string) workload.NodeState {
+		state := unitWith("v1", "old")
+		state.TemplateRevision, state.IsOutdated = revision, true
+		return state
+	}
+	deployed, stopped := unitWith("v1", "old"), workload.NodeState{TemplateImage: "v1"}
+	for name, c := range map[string]struct {
+		source, other, joiner workload.NodeState
+		refusal               string
+	}{
+		"the source has failed":                   {source: pending("failed"), other: deployed, refusal: "would get from StatefulSet node-a"},
+		"the source is stopped, another failed":   {source: stopped, other: pending("failed"), refusal: "node-b, and StatefulSet node-a"},
+		"the source runs, another failed":         {source: deployed, other: pending("failed")},
+		"the source is stopped, after a revert":   {source: stopped, other: deployed},
+		"the source is stopped, after a fix":      {source: stopped, other: pending("fixed")},
+		"the source is stopped and is not copied": {source: stopped, other: pending("failed"), joiner: stopped},
+	} {
+		n := &v1alpha1.ValidatorNetwork{}
+		n.Spec.Workload = v1alpha1.WorkloadSpec{StatefulSet: "node-{name}", Names: []string{"a", "b", "c"}, Template: "node-a"}
+		n.Status.FailedRevisions = []string{"failed"}
+		u := &workload.NodeStates{Layout: roster.LayoutOf(n), CopySourceImage: "v1", ByOrdinal: map[int]workload.NodeState{0: c.source, 1: c.other, 2: c.joiner}}
+		err := plan.CheckStatefulSetsMayStart(n, u, roster.Ordinals{1, 2})
+		if c.refusal == "" {
+			assert.NoError(t, err, name)
+		} else {
+			assert.ErrorContains(t, err, c.refusal, name)
+		}
 	}
 }
 

@@ -25,8 +25,6 @@ func CheckStatefulSetsMayStart(vnet *v1alpha1.ValidatorNetwork, states *workload
 	if states.CopySourceImage == "" || guardswitch.DisabledByTest("staged-copy") {
 		return nil
 	}
-	copySourceNodes := slices.DeleteFunc(states.ExpectedValidators(),
-		func(ordinal int) bool { return states.Layout.StatefulSetName(ordinal) != vnet.Spec.Workload.Template })
 	runningImages := map[string]bool{}
 	for _, pod := range states.Pods() {
 		runningImages[workload.NodeContainer(pod).Image] = true
@@ -36,10 +34,8 @@ func CheckStatefulSetsMayStart(vnet *v1alpha1.ValidatorNetwork, states *workload
 		// Without an image, the validator has no StatefulSet yet, and would get a copy.
 		if image == "" {
 			set, image = vnet.Spec.Workload.Template, states.CopySourceImage
-			if rollout.NewPlanner(vnet, states).HasFailedTemplate(copySourceNodes...) {
-				return fault.New(fault.Refused, "%s cannot be started: a validator did not sign with the pod template that it would get from StatefulSet %s",
-					states.Layout.DisplayName(ordinal), set).
-					WithAdvice("%s, then %s", remedy.FixTemplate.WithText("fix or revert that pod template"), remedy.RunCommandAgain)
+			if err := checkCopySourceNotFailed(vnet, states, ordinal); err != nil {
+				return err
 			}
 		}
 		if states.ByOrdinal[ordinal].ExpectsPod {
@@ -58,6 +54,31 @@ func CheckStatefulSetsMayStart(vnet *v1alpha1.ValidatorNetwork, states *workload
 					WithAdvice("%s, or %s and name the new image in spec.upgrades",
 						remedy.Wait.WithText("wait for the upgrade"), remedy.UseCurrentImage.WithText("restore the current image in that StatefulSet"))
 			}
+		}
+	}
+	return nil
+}
+
+// checkCopySourceNotFailed returns an error if the pod template that a validator would get from the copy source belongs
+// to a failed change.
+func checkCopySourceNotFailed(vnet *v1alpha1.ValidatorNetwork, states *workload.NodeStates, ordinal int) error {
+	planner, source := rollout.NewPlanner(vnet, states), vnet.Spec.Workload.Template
+	sourceNodes := slices.DeleteFunc(states.ExpectedValidators(), func(o int) bool { return states.Layout.StatefulSetName(o) != source })
+	if planner.HasFailedTemplate(sourceNodes...) {
+		return fault.New(fault.Refused, "%s cannot be started: a validator did not sign with the pod template that it would get from StatefulSet %s",
+			states.Layout.DisplayName(ordinal), source).
+			WithAdvice("%s, then %s", remedy.FixTemplate.WithText("fix or revert that pod template"), remedy.RunCommandAgain)
+	}
+	if len(sourceNodes) > 0 {
+		return nil
+	}
+	// A copy source without a validator takes part in no roll, so its revision is never recorded as failed. It usually
+	// has the same edit as the other StatefulSets, so their record applies to it.
+	for _, other := range states.ExpectedValidators() {
+		if planner.HasFailedTemplate(other) {
+			return fault.New(fault.Refused, "%s cannot be started: a validator did not sign with the pod template of %s, "+
+				"and StatefulSet %s, which would be copied, may have the same change", states.Layout.DisplayName(ordinal), states.Layout.Workload(other), source).
+				WithAdvice("%s, then %s", remedy.FixTemplate.WithText("fix or revert that change in every StatefulSet"), remedy.RunCommandAgain)
 		}
 	}
 	return nil
