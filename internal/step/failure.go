@@ -9,6 +9,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
@@ -145,7 +146,7 @@ func (s *Session) recordFailure(ctx context.Context, err error) {
 	observed := s.censusAfterFailure(ctx, isFinal)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), recordTimeout)
 	defer cancel()
-	n, recordErr := s.Store.UpdateStatus(ctx, s.LockHold.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
+	n, recordErr := s.writeFailure(ctx, isFinal, func(n *v1alpha1.ValidatorNetwork) bool {
 		changed := network.FailOperation(n, s.Common.RunUID, s.Step, code.String(), message, s.Now())
 		if changed {
 			network.RecordFailureSubject(n, fault.SubjectOf(err))
@@ -173,4 +174,20 @@ func (s *Session) recordFailure(ctx context.Context, err error) {
 			s.Log.Warn("cannot release the lock", "error", releaseErr)
 		}
 	}
+}
+
+// writeFailure updates the status with a failure. It retries a final failure after a brief disruption of the API server.
+// Without that record, reconcile would conclude that the run was killed, and resume the operation: a roll would give
+// its broken settings to the next validator. After a transient failure, the operation is meant to resume.
+func (s *Session) writeFailure(ctx context.Context, isFinal bool, mutate func(*v1alpha1.ValidatorNetwork) bool) (n *v1alpha1.ValidatorNetwork, err error) {
+	write := func() error {
+		n, err = s.Store.UpdateStatus(ctx, s.LockHold.Token(), mutate)
+		return err
+	}
+	if isFinal {
+		err = kube.RetryIdempotentWrite(ctx, write)
+	} else {
+		err = write()
+	}
+	return n, err
 }
