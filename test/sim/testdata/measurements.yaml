@@ -4,10 +4,10 @@ singleFaults:
   commitOfLayoutClusters: 8c0e1326
 histories:
   # Measurements and fixes have used the seeds up to this one. `run.sh search` refuses them.
-  usedUpTo: 2027021999
-  commit: ad860e4e
-  firstSeed: 2027020000
-  lastSeed: 2027021999
+  usedUpTo: 2027041999
+  commit: 6684a861
+  firstSeed: 2027040000
+  lastSeed: 2027041999
   # measured-failures.yaml has the seeds that failed.
 mutants:
   commit: 63d5666b
