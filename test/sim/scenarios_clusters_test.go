@@ -93,8 +93,10 @@ var clusterOutcomes = map[string]struct {
 		fault.Refused, []string{"event KeyReturned", "runs in cluster b, but the spec specifies c"},
 	},
 	"clusters-scale": {scenario(inClusters(4, false), scaleTo(5).inCluster(2), on(history.Remove, 1).inCluster(3)), fault.OK, nil},
+	// Prepare adopts the network without the pod template of Resyncs, which would count as an unproven change.
 	"clusters-unjail": {
-		scenario(inClusters(4, false), clusterFault(history.LoseCluster, 2, 70), on(history.Unjail, 2).inCluster(1).after(80*time.Second)),
+		scenario(history.Setup{Each: true, World: history.World{Stakes: fourEqual, Clusters: 4}},
+			clusterFault(history.LoseCluster, 2, 70), on(history.Unjail, 2).inCluster(1).after(80*time.Second)),
 		fault.OK, []string{"the chain jails validator-2"},
 	},
 	"clusters-resync":  {scenario(inClusters(4, false), on(history.CorruptData, 2), on(history.ResyncArchive, 2).inCluster(3)), fault.OK, nil},

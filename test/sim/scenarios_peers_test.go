@@ -88,7 +88,7 @@ func TestNoOperationDeletesAPodOnAnOutdatedDecision(t *testing.T) {
 func TestAnUpgradeDoesNotTakeAMissingKeyForAMigration(t *testing.T) {
 	r := play(t, scenario(history.Setup{}, on(history.DeclareUpgrade, 0), on(history.PrepareHandover, 1), on(history.PrepareHandover, 2)), false)
 	require.Nil(t, r.Violation)
-	require.Contains(t, strings.Join(r.Trace, "\n"), "the Secret of validator-1 has no private key")
+	require.Contains(t, strings.Join(r.Trace, "\n"), "validator-1 has started without its private key")
 }
 
 func TestAnUpgradeEndsDespiteADivergedNode(t *testing.T) {
