@@ -1,7 +1,6 @@
 package gate
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"testing"
@@ -75,24 +74,13 @@ func TestATemplateThatLacksTheKeyOfAMemberIsNotDeployed(t *testing.T) {
 	})
 }
 
-// fakeScaler notes the pods that a scale-up requests.
-type fakeScaler struct {
-	workload.Workloads
-	pods roster.Ordinals
-}
-
-func (w *fakeScaler) ScaleTo(_ context.Context, pods roster.Ordinals, _ workload.WriteAuth) (bool, error) {
-	w.pods = pods
-	return true, nil
-}
-
 func TestAScaleUpStartsNoPodWithoutItsKey(t *testing.T) {
 	t.Parallel()
 	for template, next := range map[string]string{steptest.Revision: "mount Secret keys-4", "pending": "deploy it first: kubectl rollcall roll"} {
 		steptest.Run(t, template, func(t *testing.T, f *steptest.Fake) {
 			storeRevision(t, f, steptest.Revision, 4)
 			storeRevision(t, f, "pending", 5)
-			s, scaler := f.Session(t), &fakeScaler{}
+			s, scaler := f.Session(t), &steptest.ScaleRecorder{}
 			s.Workload = scaler
 			set := &appsv1.StatefulSet{Status: appsv1.StatefulSetStatus{CurrentRevision: steptest.Revision, UpdateRevision: template}}
 			set.Spec.Replicas = new(int32(3))
@@ -101,7 +89,7 @@ func TestAScaleUpStartsNoPodWithoutItsKey(t *testing.T) {
 			_, err := Scale(t.Context(), s, workload.NodeStatesOf(s.Layout, set), s.DesiredValidators)
 			require.ErrorContains(t, err, "validator-4 is not started")
 			require.ErrorContains(t, err, next)
-			require.Equal(t, roster.Ordinals{0, 1, 2, 3}, scaler.pods)
+			require.Equal(t, roster.Ordinals{0, 1, 2, 3}, scaler.Pods)
 		})
 	}
 }

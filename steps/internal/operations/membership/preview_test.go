@@ -11,7 +11,6 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -194,17 +193,6 @@ func TestARefusedTransactionDelaysNoRepair(t *testing.T) {
 	}
 }
 
-// scalingRecorder notes the pods that a step asks for.
-type scalingRecorder struct {
-	workload.Workloads
-	pods roster.Ordinals
-}
-
-func (r *scalingRecorder) ScaleTo(_ context.Context, pods roster.Ordinals, _ workload.WriteAuth) (bool, error) {
-	r.pods = pods
-	return true, nil
-}
-
 func TestARefusedScaleUpStartsTheMissingPodsOfMembers(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
@@ -223,14 +211,14 @@ func TestARefusedScaleUpStartsTheMissingPodsOfMembers(t *testing.T) {
 				f.Validators[3].Signs = steptest.NeverSigns
 			}
 			s, _ := scaling(t, f, operation.ScaleUp, 5, nil)
-			recorder := &scalingRecorder{Workloads: s.Workload}
+			recorder := &steptest.ScaleRecorder{Workloads: s.Workload}
 			s.Workload = recorder
 			if c.dryRun {
 				s.LockHold = nil
 			}
 			_, err := planOf(t, s)
 			require.ErrorContains(t, err, "validator-2 is jailed")
-			require.Equal(t, c.pods, recorder.pods)
+			require.Equal(t, c.pods, recorder.Pods)
 		})
 	}
 }
