@@ -27,7 +27,7 @@ func writeCommands(p *page, _ fs.FS) error {
 	genericclioptions.NewConfigFlags(false).AddFlags(kubectl)
 	p.paragraph("Every command returns the [exit codes](exit-codes.md) of the steps, and accepts kubectl's connection flags, " +
 		"such as `--namespace` and `--context`, and:")
-	writeFlags(p, root.PersistentFlags(), kubectl)
+	writeFlags(p, without(root.PersistentFlags(), kubectl))
 
 	for _, c := range commands {
 		p.paragraph("## " + commandName(c))
@@ -36,7 +36,7 @@ func writeCommands(p *page, _ fs.FS) error {
 			p.paragraph(plain(c.Short) + ".")
 		}
 		p.verbatim("", c.Long)
-		writeFlags(p, c.NonInheritedFlags(), kubectl)
+		writeFlags(p, c.NonInheritedFlags())
 		p.verbatim("sh", strings.ReplaceAll("\n"+c.Example, "\n  ", "\n"))
 	}
 	return nil
@@ -57,10 +57,21 @@ func commandName(c *cobra.Command) string {
 	return strings.TrimPrefix(c.CommandPath(), c.Root().CommandPath()+" ")
 }
 
-func writeFlags(p *page, flags, except *pflag.FlagSet) {
+// without returns the flags whose names the other set lacks.
+func without(flags, other *pflag.FlagSet) *pflag.FlagSet {
+	rest := pflag.NewFlagSet("", pflag.ContinueOnError)
+	flags.VisitAll(func(f *pflag.Flag) {
+		if other.Lookup(f.Name) == nil {
+			rest.AddFlag(f)
+		}
+	})
+	return rest
+}
+
+func writeFlags(p *page, flags *pflag.FlagSet) {
 	var rows [][]string
 	flags.VisitAll(func(f *pflag.Flag) {
-		if f.Hidden || except.Lookup(f.Name) != nil {
+		if f.Hidden {
 			return
 		}
 		placeholder, usage := pflag.UnquoteUsage(f)
