@@ -78,6 +78,11 @@ func (d *Diagnosis) FullAdvice() remedy.Advice {
 	return Recommendation{d.Remedy, d.Command}.FullAdvice()
 }
 
+// AffectsOthersThan reports whether the cause affects a validator that is not in names.
+func (d *Diagnosis) AffectsOthersThan(names []string) bool {
+	return slices.ContainsFunc(d.affected.names, func(name string) bool { return !slices.Contains(names, name) })
+}
+
 // Group is a set of validators whose nodes report the same state.
 type Group struct {
 	HaltState

@@ -27,6 +27,7 @@ func (r *Runner) failureAdvice(ctx context.Context, ordinals roster.Ordinals, er
 	firstOrdinal, names := ordinals[0], r.session.Layout.Names(ordinals)
 	record := r.PendingTransition(firstOrdinal)
 	var nodeState workload.NodeState
+	var haltedByOthers haltedByOthersError
 	nodeStates, listErr := r.session.Workload.List(ctx)
 	if listErr == nil {
 		nodeState = nodeStates.ByOrdinal[firstOrdinal]
@@ -60,6 +61,8 @@ func (r *Runner) failureAdvice(ctx context.Context, ordinals roster.Ordinals, er
 	case gate.DescribeMovedTag(record, nodeState.Pod) != "":
 		return remedy.New("%s; %s, then run: %s", gate.DescribeMovedTag(record, nodeState.Pod),
 			restoreImageAdvice(r.session, firstOrdinal, record, nodeState.Pod), remedy.Roll(names...))
+	case errors.As(err, &haltedByOthers):
+		return haltedByOthers.advice
 	}
 	return remedy.New("if the chain data is damaged, run %s; otherwise %s, then run: %s%s",
 		remedy.Resync(r.session.Layout.Name(firstOrdinal)), r.adviceForUnknownCause(ctx, nodeStates, firstOrdinal, nodeState),

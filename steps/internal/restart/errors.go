@@ -3,6 +3,8 @@ package restart
 import (
 	"errors"
 	"fmt"
+
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // ErrInconclusive reports that a restart could not be verified, although nothing shows that the new pod is at fault.
@@ -27,3 +29,13 @@ var errPrivateKeyMissing = errors.New("the Secret no longer holds the private ke
 type jailDeadlineExceededError struct{ error }
 
 func (e jailDeadlineExceededError) Unwrap() error { return e.error }
+
+// haltedByOthersError reports that the chain did not resume after a pause, and that the diagnosis of the halt names
+// validators that were not restarted. The advice is not part of the message, because it is obsolete if a rollback ends
+// the halt.
+type haltedByOthersError struct {
+	error
+	advice remedy.Advice
+}
+
+func (e haltedByOthersError) Unwrap() error { return e.error }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
+	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -41,3 +42,14 @@ func (r *Runner) isOnlyCauseOfHalt(nodeStates *workload.NodeStates, restarted ro
 
 // pauseTimeout is how long to wait for blocks once the restarted node responds and has peers.
 func (r *Runner) pauseTimeout() time.Duration { return max(r.Timeouts.TroubleAfter, r.RestartTime()) }
+
+// pauseTimeoutError returns the error for a chain that has not resumed within pauseTimeout. It includes the diagnosis of
+// the halt if that names a validator other than the restarted ones.
+func (p *prover) pauseTimeoutError() error {
+	err := fault.New(fault.TimedOut, "the node of %s responds, but blocks did not resume within %s", p.JoinNames(p.unprovenNodes), p.pauseTimeout())
+	diagnosis, layout := p.haltMonitor.diagnosis, p.session.Layout
+	if diagnosis == nil || !diagnosis.AffectsOthersThan(layout.Names(p.unprovenNodes.Union(layout.ValidatorsOf(p.unprovenNodes)))) {
+		return err
+	}
+	return haltedByOthersError{err.Because("%s", diagnosis.Message), diagnosis.FullAdvice()}
+}

@@ -177,8 +177,7 @@ func (p *prover) checkStartProgress(
 		p.makesProgress, p.haltMonitor.idleSince = true, time.Now()
 	case p.options.Abort != nil: // Abort replaces the two timeouts below
 	case p.batchHaltsChain && idle > p.pauseTimeout():
-		outcome.Failure = fault.New(fault.TimedOut, "the node of %s responds, but blocks did not resume within %s", p.JoinNames(p.unprovenNodes),
-			p.pauseTimeout())
+		outcome.Failure = p.pauseTimeoutError()
 	case !p.batchHaltsChain && idle > haltTimeout:
 		outcome.Failure = p.haltMonitor.addDiagnosis(fault.New(fault.TimedOut, "%w: the chain is halted", ErrInconclusive))
 	}

@@ -108,7 +108,7 @@ func (r *Runner) Reconnect(
 	if halted && len(groups) > 1 && hasFailingNode(pods, peers) {
 		groups = groups[:len(groups)-1]
 	}
-	chosen, group, note := r.chooseRedial(ctx, nodeStates, peers, groups, r.redialFilter(nodeStates, restarted, halted))
+	chosen, group, note := r.chooseRedial(ctx, nodeStates, peers, groups, r.redialFilter(nodeStates, peers, restarted, halted))
 	redials.inProgress = group != nil
 	if !redials.inProgress {
 		return note
@@ -154,14 +154,28 @@ func (r *Runner) isSoleSentryRestarting(peers mesh.Mesh, restarted roster.Ordina
 	})
 }
 
-// redialFilter returns a predicate for the nodes that Reconnect is allowed to restart. If a restart with an untested pod
-// template has halted the chain, only the restarted nodes qualify, because that template must be rolled back before any
-// other validator restarts.
-func (r *Runner) redialFilter(nodeStates *workload.NodeStates, restarted roster.Ordinals, halted bool) func(ordinal int) bool {
-	if r.isOnlyCauseOfHalt(nodeStates, restarted) && r.findTemplateTestTransition(restarted) != nil {
+// redialFilter returns a predicate for the nodes that Reconnect is allowed to restart.
+//
+// If a restart with a new pod template has halted the chain, that template must be rolled back before a validator with
+// another template restarts. A node that already runs the new template gets nothing new from a redial, so it qualifies,
+// but only if every restarted node has a peer. Otherwise the template may be what isolates the restarted nodes, and
+// further redials would delay the rollback.
+func (r *Runner) redialFilter(nodeStates *workload.NodeStates, peers mesh.Mesh, restarted roster.Ordinals, halted bool) func(ordinal int) bool {
+	isCandidate := func(o int) bool { return halted || restarted.Has(o) || r.WorkingNodes.Has(o) }
+	trial := r.findTemplateTestTransition(restarted)
+	if trial == nil || !r.isOnlyCauseOfHalt(nodeStates, restarted) {
+		return isCandidate
+	}
+	if slices.ContainsFunc(restarted, func(o int) bool { return len(peers[o].Peers) == 0 && !peers[o].HasUnidentifiedPeers }) {
 		return restarted.Has
 	}
-	return func(o int) bool { return halted || restarted.Has(o) || r.WorkingNodes.Has(o) }
+	newRevisions := []string{trial.ToRevision}
+	if change := network.RolloutOf(r.session.Network, trial.ToRevision); change != nil {
+		newRevisions = change.Revisions // each StatefulSet has its own revision of the change
+	}
+	return func(o int) bool {
+		return restarted.Has(o) || isCandidate(o) && slices.Contains(newRevisions, nodeStates.ByOrdinal[o].PodRevision)
+	}
 }
 
 // isSigning reports whether a recent commit has a validator's vote. That proves a connection, regardless of the peers
