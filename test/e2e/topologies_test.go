@@ -42,6 +42,8 @@ var (
 	withoutCRDs  = topology{name: "without-crds", start: startWithoutCRDs}.cluster()
 	onlyArgo     = topology{name: "only-argo", serial: true, start: startWithArgo}.cluster()
 	emptyCluster = topology{name: "empty", serial: true, start: startEmpty}.cluster()
+	// An upgrade begins with the previous CRDs, so it cannot follow another upgrade in the same cluster.
+	previousChart = topology{name: "previous-chart", serial: true, start: startWithArgo}.cluster()
 )
 
 // topology describes the embedded clusters of some scenarios.
