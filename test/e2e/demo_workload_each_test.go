@@ -49,8 +49,8 @@ func workloadForEach(t *testing.T, d *demo) {
 	})
 
 	d.scene(t, "helm uninstall of a signing validator is refused", func(t *testing.T) string {
-		d.kubectl(t, "apply", "-f", "manifests/components/delete-guard/policy.yaml")
-		t.Cleanup(func() { d.kubectl(t, "delete", "-f", "manifests/components/delete-guard/policy.yaml") })
+		d.ok(t, "kubectl", "apply", "-f", "manifests/components/delete-guard/policy.yaml")
+		t.Cleanup(func() { d.ok(t, "kubectl", "delete", "-f", "manifests/components/delete-guard/policy.yaml") })
 		eventually(t, requestLimit, "the guard", func(ctx context.Context) (bool, string) {
 			err := d.kube.AppsV1().StatefulSets(namespace).Delete(ctx, release+"-node", metav1.DeleteOptions{DryRun: []string{metav1.DryRunAll}})
 			return statusOf(err).Code == 403, fmt.Sprint("a deletion would end with ", err)
