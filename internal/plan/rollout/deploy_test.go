@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
@@ -84,6 +85,26 @@ func TestAFailedOrReplacedTemplateIsNoRemedy(t *testing.T) {
 	require.False(t, w.with(hasFailed("a"), upgradedFrom("a")).IsTemplateUnusable(0))
 	require.True(t, w.with(hasFailed("t")).IsTemplateUnusable(0))
 	require.True(t, w.with(upgradedFrom("t")).IsTemplateUnusable(0))
+}
+
+func TestWhenANodeRunsAProvenTemplate(t *testing.T) {
+	t.Parallel()
+	proven := world{pods: "aat", change: v1alpha1.RolloutProven}
+	for name, c := range map[string]struct {
+		facts *Planner
+		want  bool
+	}{
+		"a validator has signed with it":     {proven.with(), true},
+		"its rollout has no record":          {world{pods: "aat"}.with(), false},
+		"no validator has signed with it":    {world{pods: "aat", change: v1alpha1.RolloutAccepted}.with(), false},
+		"it has failed since":                {proven.with(hasFailed("t")), false},
+		"the node has yet to receive it":     {world{pods: "ata", change: v1alpha1.RolloutProven}.with(), false},
+		"the node crashes with it":           {proven.with(exited(2, "panic: bad block", 2)), false},
+		"only it is from before an upgrade":  {proven.with(upgradedFrom("t")), false},
+		"it and the base predate an upgrade": {proven.with(upgradedFrom("a", "t")), true},
+	} {
+		require.Equal(t, c.want, c.facts.RunsProvenTemplate(2), name)
+	}
 }
 
 func TestARevertedChangeNamesTheImageThatItNeeds(t *testing.T) {

@@ -74,6 +74,7 @@ func TestTheBaseOfASharedStatefulSet(t *testing.T) {
 	// A failed revision wins against one that a migration has left, but only if it works.
 	migratedOnce := world{pods: "baa", superseded: true}
 	crashLoop := units(func(u *workload.NodeState) { u.Pod = crashingPod }, 1, 2)
+	trialFromB := inTransition(2, v1alpha1.Transition{Kind: v1alpha1.TransitionRestart, FromRevision: "b", ToRevision: "t", Pod: "earlier"})
 	for name, c := range map[string]struct {
 		facts *Planner
 		want  string
@@ -89,6 +90,8 @@ func TestTheBaseOfASharedStatefulSet(t *testing.T) {
 		"so does an upgraded image":            {world{pods: "aab"}.with(upgradedFrom(), units(previousImage, 0, 1)), "b"},
 		"a working revision without a failure": {world{pods: "aab", proven: "aab"}.with(hasFailed("a")), "b"},
 		"a revision that has not failed":       {world{pods: "aab"}.with(hasFailed("a")), "b"},
+		"unless it has no voting power":        {world{pods: "aab", proven: "aab", powers: []int64{1, 1, 0}}.with(hasFailed("a")), "a"},
+		"the source of a trial that crashes":   {world{pods: "abt", proven: "--c", crashes: true}.with(trialFromB), "b"},
 		"no new revision that crashes":         {world{pods: "att", proven: "aa-"}.with(crashLoop), "a"},
 		"a new revision that runs":             {world{pods: "att", proven: "aa-"}.with(), "t"},
 		"a proven revision that crashes":       {world{pods: "att", proven: "aat"}.with(crashLoop), "t"},

@@ -35,17 +35,21 @@ func TestTheTargetOfARestart(t *testing.T) {
 func TestARestartDoesNotReturnToAPrematureImage(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		power                      int64
+		power                      int64  // -1 for a node that is not in the roster
 		upgrade, template, members string // images; the pod has v2
 		want                       string
 	}{
 		"the pod has the image of a future upgrade": {0, "v2", "v1", "v1", "t2"},
 		"a rollback can prevent a jailing":          {1, "v2", "v1", "v1", "a2"},
+		"the node is not in the roster":             {-1, "v2", "v1", "v1", "a2"},
 		"the upgrade has another image":             {0, "v3", "v1", "v1", "a2"},
 		"the template keeps the image":              {0, "v2", "v2", "v1", "a2"},
 		"the members run the image too":             {0, "v2", "v1", "v2", "a2"},
 	} {
 		facts := world{pods: "aaa", each: true, powers: []int64{1, 1, c.power}}.facts()
+		if c.power < 0 {
+			withoutLastEntry(facts)
+		}
 		facts.vnet.Spec.Upgrades = []v1alpha1.UpgradeSpec{{Name: "next", Image: c.upgrade}}
 		for ordinal, image := range []string{c.members, c.members, "v2"} {
 			state := facts.states.ByOrdinal[ordinal]

@@ -138,7 +138,10 @@ func TestATemplateFromBeforeAnUpgradeIsNotDeployed(t *testing.T) {
 		"no permission to read the revisions": {changes: []change{upgraded, failing("controllerrevisions", errForbidden)}, hour: 4, image: "v0"},
 		"the API server does not report them": {changes: []change{upgraded, failing("controllerrevisions", errTimeout)}, hour: 4, image: "v0", want: unknown},
 	} {
-		s := sessionWith(append(c.changes, revision(t, "v-replaced", 5, corev1.PodSpec{}), revision(t, "v-pending", c.hour, corev1.PodSpec{}))...)
+		s := sessionWith(append(c.changes,
+			revision(t, "v-running", 3, corev1.PodSpec{}),
+			revision(t, "v-replaced", 5, corev1.PodSpec{}),
+			revision(t, "v-pending", c.hour, corev1.PodSpec{}))...)
 		subject := Subject{Session: s, NodeStates: pendingTemplate(s, c.image), Revision: "v-pending", Plan: &Plan{RevisionChecked: c.own}}
 		if c.keep {
 			subject.Revision = "v-running"

@@ -139,6 +139,7 @@ func TestWhichNodeMightSignBesideItsSiblings(t *testing.T) {
 func TestWhichKeyAnUpgradeAccepts(t *testing.T) {
 	t.Parallel()
 	differs := answer{fault.Refused, "differs from the key that it signs with"}
+	doubleSigns := answer{fault.Refused, "its next pod could double-sign"}
 	for name, c := range map[string]struct {
 		changes         []change
 		refuse, compare answer
@@ -146,6 +147,8 @@ func TestWhichKeyAnUpgradeAccepts(t *testing.T) {
 		"the staked key":                     {nil, admitted, admitted},
 		"a signer's public key":              {[]change{remoteSigner, publicKeyOnly}, admitted, admitted},
 		"another key":                        {[]change{otherKeyInSecret}, differs, differs},
+		"a signer's private key":             {[]change{remoteSigner}, doubleSigns, doubleSigns},
+		"another key than the signer's":      {[]change{remoteSigner, otherKeyInSecret}, differs, differs},
 		"the public key without a signer":    {[]change{publicKeyOnly}, differs, differs},
 		"another key during a transition":    {[]change{otherKeyInSecret, inTransition(v1alpha1.Transition{})}, admitted, differs},
 		"another key of a jailed validator":  {[]change{otherKeyInSecret, outsideSet(chain.Jailed)}, admitted, differs},

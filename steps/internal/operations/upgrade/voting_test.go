@@ -172,6 +172,7 @@ func TestTheValidatorsVoteOnlyForTheirOwnProposal(t *testing.T) {
 		"this run's was rejected":           {proposal: ownProposal(chain.ProposalRejected, steptest.RunUID), refusal: "was rejected"},
 		"an earlier run's was rejected":     {proposal: ownProposal(chain.ProposalRejected, "earlier")},
 		"an earlier run's was cancelled":    {proposal: ownProposal(chain.ProposalPassed, "earlier")},
+		"another account's names this run":  {proposal: foreign(ownProposal(chain.ProposalRejected, steptest.RunUID))},
 		"another account's lacks a deposit": {proposal: foreign(ownProposal(chain.InDepositPeriod, ""))},
 	} {
 		b := &proposalVote{session: &step.Session{}, adapter: &fakeGovernance{proposals: []chain.ProposalRecord{c.proposal}}, upgrade: chain.Upgrade{Name: "v2"}, accounts: []string{"own"}}
