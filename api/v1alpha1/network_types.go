@@ -706,7 +706,7 @@ const (
 // +kubebuilder:resource:shortName=vnet
 // +kubebuilder:metadata:annotations="argocd.argoproj.io/sync-options=Delete=false,Prune=false"
 // +kubebuilder:metadata:annotations="kustomize.toolkit.fluxcd.io/prune=disabled"
-// +kubebuilder:metadata:annotations="rollcall.dev/crd-revision=6"
+// +kubebuilder:metadata:annotations="rollcall.dev/crd-revision=7"
 // +kubebuilder:printcolumn:name="Wanted",type=integer,JSONPath=`.spec['wanted','validators']`
 // +kubebuilder:printcolumn:name="Bonded",type=integer,JSONPath=`.status.bonded`
 // +kubebuilder:printcolumn:name="Signing",type=integer,JSONPath=`.status.signing`

@@ -2,8 +2,6 @@ package main
 
 import (
 	"maps"
-	"os"
-	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -56,18 +54,21 @@ func TestAFileWhoseDeletionLosesDataWarnsInItsFirstLineAndIsNeverPruned(t *testi
 	require.ElementsMatch(t, []string{"crds.yaml", "install.yaml", "new definitions", "new devnet --part network"}, dangerous)
 }
 
-// The guard of the CRDs can tell two releases apart only if each has its own revision.
-func TestTheRevisionOfTheCRDsRisesWithEachRelease(t *testing.T) {
+// releasedCRDRevision is the revision of the CRDs in the latest release.
+const releasedCRDRevision = 6
+
+// The guard of the CRDs refuses a lower revision than the cluster has, and cannot tell two releases with one revision apart.
+func TestTheRevisionOfTheCRDsIsAboveThatOfTheLatestRelease(t *testing.T) {
 	t.Parallel()
-	changelog, err := os.ReadFile("../../CHANGELOG.md")
-	require.NoError(t, err)
-	sections := len(regexp.MustCompile(`(?m)^## `).FindAll(changelog, -1))
-	var revisions []string
+	var revisions []int
 	for _, o := range kubetest.Decode(t, file(t, "crds.yaml")) {
 		if o.GetKind() == "CustomResourceDefinition" {
-			revisions = append(revisions, o.GetAnnotations()["rollcall.dev/crd-revision"])
+			revision, err := strconv.Atoi(o.GetAnnotations()["rollcall.dev/crd-revision"])
+			require.NoError(t, err, o.GetName())
+			revisions = append(revisions, revision)
 		}
 	}
-	want := strconv.Itoa(sections)
-	require.Equal(t, []string{want, want}, revisions, "set rollcall.dev/crd-revision in api/v1alpha1 to the number of the changelog's sections")
+	require.Len(t, revisions, 2)
+	require.Equal(t, revisions[0], revisions[1])
+	require.Greater(t, revisions[0], releasedCRDRevision, "raise rollcall.dev/crd-revision in api/v1alpha1")
 }

@@ -172,7 +172,7 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   annotations:
-    rollcall.dev/crd-revision: "6"
+    rollcall.dev/crd-revision: "7"
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
   labels:
     app.kubernetes.io/name: rollcall
@@ -290,7 +290,7 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   annotations:
-    rollcall.dev/crd-revision: "6"
+    rollcall.dev/crd-revision: "7"
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
   labels:
     app.kubernetes.io/name: rollcall
@@ -408,7 +408,7 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   annotations:
-    rollcall.dev/crd-revision: "6"
+    rollcall.dev/crd-revision: "7"
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
   labels:
     app.kubernetes.io/name: rollcall
@@ -526,7 +526,7 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   annotations:
-    rollcall.dev/crd-revision: "6"
+    rollcall.dev/crd-revision: "7"
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
   labels:
     app.kubernetes.io/name: rollcall
@@ -644,7 +644,7 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   annotations:
-    rollcall.dev/crd-revision: "6"
+    rollcall.dev/crd-revision: "7"
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
   labels:
     app.kubernetes.io/name: rollcall
@@ -765,7 +765,7 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   annotations:
-    rollcall.dev/crd-revision: "6"
+    rollcall.dev/crd-revision: "7"
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
   labels:
     app.kubernetes.io/name: rollcall
@@ -883,7 +883,7 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   annotations:
-    rollcall.dev/crd-revision: "6"
+    rollcall.dev/crd-revision: "7"
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
   labels:
     app.kubernetes.io/name: rollcall
@@ -1001,7 +1001,7 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   annotations:
-    rollcall.dev/crd-revision: "6"
+    rollcall.dev/crd-revision: "7"
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
   labels:
     app.kubernetes.io/name: rollcall
@@ -1119,7 +1119,7 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   annotations:
-    rollcall.dev/crd-revision: "6"
+    rollcall.dev/crd-revision: "7"
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
   labels:
     app.kubernetes.io/name: rollcall
@@ -1237,7 +1237,7 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   annotations:
-    rollcall.dev/crd-revision: "6"
+    rollcall.dev/crd-revision: "7"
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
   labels:
     app.kubernetes.io/name: rollcall
@@ -1356,7 +1356,7 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   annotations:
-    rollcall.dev/crd-revision: "6"
+    rollcall.dev/crd-revision: "7"
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
   labels:
     app.kubernetes.io/name: rollcall
@@ -1474,7 +1474,7 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   annotations:
-    rollcall.dev/crd-revision: "6"
+    rollcall.dev/crd-revision: "7"
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
   labels:
     app.kubernetes.io/name: rollcall
