@@ -17,7 +17,7 @@ import (
 )
 
 // previousCommit is the last release. Update it after each release.
-const previousCommit = "132bb18a"
+const previousCommit = "8bb9c874"
 
 const previousImage, previousNodeImage = "local.test/rollcall:previous", "local.test/rollcall-node:previous"
 

@@ -39,6 +39,7 @@ func TestUnfinishedOperationsOfEarlierReleasesOpenWhole(t *testing.T) {
 		"e28d76e-roll": v1alpha1.TransitionRestart, "e28d76e-resync": v1alpha1.TransitionResync, "e28d76e-upgrade": v1alpha1.TransitionUpgrade,
 		"149a465-roll": v1alpha1.TransitionRestart, "149a465-resync": v1alpha1.TransitionResync, "149a465-upgrade": v1alpha1.TransitionUpgrade,
 		"475c4f2d-roll": v1alpha1.TransitionRestart,
+		"8bb9c874-roll": v1alpha1.TransitionRestart, "8bb9c874-resync": v1alpha1.TransitionResync, "8bb9c874-upgrade": v1alpha1.TransitionUpgrade,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -57,11 +58,25 @@ func TestUnfinishedOperationsOfEarlierReleasesOpenWhole(t *testing.T) {
 	}
 }
 
-func TestAHeldLockOfRelease475c4f2dOpensWhole(t *testing.T) {
+func TestHeldLocksOfEarlierReleasesOpenWhole(t *testing.T) {
 	t.Parallel()
-	l := &v1alpha1.DeploymentLock{}
-	openWhole(t, "stored-475c4f2d-lock.yaml", l)
-	require.NotNil(t, l.Spec.Holder)
+	for _, release := range []string{"475c4f2d", "8bb9c874"} {
+		l := &v1alpha1.DeploymentLock{}
+		openWhole(t, "stored-"+release+"-lock.yaml", l)
+		require.NotNil(t, l.Spec.Holder)
+	}
+}
+
+// The demo stored this network after its scale-up from 4 to 5.
+func TestAnIdleNetworkOfRelease8bb9c874OpensWhole(t *testing.T) {
+	t.Parallel()
+	n := &v1alpha1.ValidatorNetwork{}
+	openWhole(t, "stored-8bb9c874-idle.yaml", n)
+	desired := network.ResolveDesiredCount(n, network.CountInputs{RunningValidators: 5})
+	require.EqualValues(t, 5, desired.Count)
+	require.Nil(t, desired.ChangedBy)
+	require.Len(t, roster.LayoutOf(n).Members(), 5)
+	require.Empty(t, network.NodesInTransition(n))
 }
 
 // The objects are those that release 4080499 left on a cluster after a scale-up from 4 to

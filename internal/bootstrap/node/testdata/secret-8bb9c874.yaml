@@ -1,0 +1,21 @@
+# The keys of volume-8bb9c874, from a discarded demo chain.
+apiVersion: v1
+data:
+  node_key.json: eyJwcml2X2tleSI6eyJ0eXBlIjoidGVuZGVybWludC9Qcml2S2V5RWQyNTUxOSIsInZhbHVlIjoiN0F1Y2tWZUg3WUdmTmZtT0U2N1FncW1qK1oxOXdnNnk1TlBBVzUvZU1WdFFITXNaWHE1cWJRTGhRc0NrNUM1S25HQkYxdlV4clVycnhvZlE1NEpTb0E9PSJ9fQ==
+  operator.mnemonic: Y291cnNlIGNsZXZlciBza2kgY2hhc2UgY2x1YiBleHByZXNzIHNoZWQgZHJpbGwgY3ViZSBldmlsIGJhcnJlbCBoaWdoIGZpbmlzaCBtZXJyeSB3aGlzcGVyIGlkZW50aWZ5IGJydXNoIHJhem9yIGxhdGVyIHBvcHVsYXIganVuaW9yIGNvbm5lY3QgYmxlYWsgcmVuZGVyCg==
+  priv_validator_key.json: ewogICJhZGRyZXNzIjogIjU1ODIxMEVDMDlDN0JENkM1Rjc0RkJGRTYyMkVEM0Q0OURFMDU0QzQiLAogICJwdWJfa2V5IjogewogICAgInR5cGUiOiAidGVuZGVybWludC9QdWJLZXlFZDI1NTE5IiwKICAgICJ2YWx1ZSI6ICJJd3p5Z1QyckNpVExlM0o5cldwL2JKbUxFTEQ1aGxIYWduQURIbGNHeVNNPSIKICB9LAogICJwcml2X2tleSI6IHsKICAgICJ0eXBlIjogInRlbmRlcm1pbnQvUHJpdktleUVkMjU1MTkiLAogICAgInZhbHVlIjogIndKamZFSzJneEVpcGpqZlFaMFNiMlg4VEE0K2doKzN3bnRMNU9kbHN3NFlqRFBLQlBhc0tKTXQ3Y24ydGFuOXNtWXNRc1BtR1VkcUNjQU1lVndiSkl3PT0iCiAgfQp9
+kind: Secret
+metadata:
+  annotations:
+    rollcall.dev/consensus-address: 558210EC09C7BD6C5F74FBFE622ED3D49DE054C4
+    rollcall.dev/node-id: 622beb5e96a1462c3cc465a6439f2c2d8e665376
+    rollcall.dev/operator-address: cosmosvaloper1v04w27wh6jrcnz7wvm5ctp46ujcw9drsgyjugd
+  creationTimestamp: "2027-01-05T14:18:29Z"
+  labels:
+    app.kubernetes.io/component: validator-keys
+    rollcall.dev/network: demo
+  name: validator-0-keys
+  namespace: rollcall-demo
+  resourceVersion: "593"
+  uid: 3b15c749-dda3-49b0-8418-2759f6cf9452
+type: Opaque
