@@ -27,6 +27,20 @@ func SecretName(vnet *v1alpha1.ValidatorNetwork, ordinal int) string {
 	return roster.LayoutOf(vnet).SecretName(ordinal)
 }
 
+// KeySecretNames returns the names of the Secrets that may hold a validator's keys.
+func KeySecretNames(vnet *v1alpha1.ValidatorNetwork, ordinal int) (names []string) {
+	layout := roster.LayoutOf(vnet)
+	// The validator's own Secret holds neither key if the spec has the public consensus key and names no Secret for the
+	// node, and the operator key is in a separate Secret.
+	if layout.PublicKey(ordinal) == nil || layout.NodeSpec(ordinal).Secret != "" || vnet.Spec.Keys.OperatorSecret == "" {
+		names = append(names, layout.SecretName(ordinal))
+	}
+	if name := OperatorSecretName(vnet, ordinal); name != "" {
+		names = append(names, name)
+	}
+	return names
+}
+
 // secretEntryNames returns the names of the data keys that hold a validator's key material in its Secret.
 func secretEntryNames(vnet *v1alpha1.ValidatorNetwork, ordinal int) keys.Entries {
 	layout, k := roster.LayoutOf(vnet), vnet.Spec.Keys

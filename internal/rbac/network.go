@@ -30,12 +30,8 @@ import (
 // ServiceAccounts are the ServiceAccounts of Rollcall's pods. The first ServiceAccount runs the operations that users start.
 var ServiceAccounts = []string{"rollcall", "rollcall-reconcile", "rollcall-watch", "rollcall-restore"}
 
-// The CRD's defaults for spec.safety.maxValidators and spec.keys.operatorEntry. They are needed for a network that
-// the API server has not stored yet.
-const (
-	defaultMaxValidators = 16
-	defaultOperatorEntry = "operator.mnemonic"
-)
+// defaultOperatorEntry is the CRD's default, for a network that the API server has not stored yet.
+const defaultOperatorEntry = "operator.mnemonic"
 
 // RoleName returns the name of a network's Role and of its RoleBinding.
 func RoleName(network string) string { return "rollcall-network-" + network }
@@ -50,7 +46,7 @@ type Grant struct {
 func NetworkGrant(vnet *v1alpha1.ValidatorNetwork, layout roster.Layout) Grant {
 	vnet = vnet.DeepCopy()
 	vnet.Spec.Keys.OperatorEntry = cmp.Or(vnet.Spec.Keys.OperatorEntry, defaultOperatorEntry)
-	ordinals := possibleValidators(vnet, layout)
+	ordinals := layout.PossibleValidators(vnet).Union(layout.AuxiliaryNodes())
 	rules, accounts := append(RulesForValidators(vnet, layout, ordinals), optionalRules(layout, ordinals)...), ServiceAccounts
 	if layout.IsMultiCluster() {
 		rules, accounts = append(rules, CrossClusterRules()...), append(slices.Clone(accounts), CrossClusterAccount)
@@ -79,35 +75,12 @@ func newGrant(name, namespace string, rules []rbacv1.PolicyRule, accounts []stri
 	return g
 }
 
-// possibleValidators returns the ordinals (indexes in the network) of all nodes that an operation may affect, as long
-// as the user does not change the names or limits in the network's spec.
-func possibleValidators(vnet *v1alpha1.ValidatorNetwork, layout roster.Layout) roster.Ordinals {
-	// One more than the maximum is needed, because when a validator is replaced, the new validator starts before the
-	// old validator is removed.
-	ordinals, _ := layout.ValidatorsForCount(cmp.Or(int(vnet.Spec.Safety.MaxValidators), defaultMaxValidators) + 1) // an explicit list of names may be shorter
-	for _, entry := range vnet.Status.Roster {
-		ordinals = append(ordinals, int(entry.Ordinal))
-	}
-	for _, name := range layout.ListedRetiredNames() {
-		if ordinal, ok := layout.Ordinal(name); ok {
-			ordinals = append(ordinals, ordinal)
-		}
-	}
-	return ordinals.Union(layout.ListedValidators()).Union(layout.AuxiliaryNodes())
-}
-
 // RulesForValidators returns the permissions that operations need for the nodes with the given ordinals (indexes in the network).
 func RulesForValidators(vnet *v1alpha1.ValidatorNetwork, layout roster.Layout, ordinals []int) []rbacv1.PolicyRule {
 	var statefulSets, deployments, pods, secrets, settings []string
 	for _, ordinal := range ordinals {
 		if !roster.IsFollower(ordinal) { // a follower, such as a sentry, is not a validator and has no keys
-			validator := layout.ValidatorOf(ordinal)
-			// The validator's own Secret is omitted only if it holds neither key: the spec has the public consensus key
-			// and names no Secret for the node, and the operator key is in a separate Secret.
-			if layout.PublicKey(validator) == nil || layout.NodeSpec(validator).Secret != "" || vnet.Spec.Keys.OperatorSecret == "" {
-				secrets = append(secrets, census.SecretName(vnet, validator))
-			}
-			secrets = append(secrets, census.OperatorSecretName(vnet, validator))
+			secrets = append(secrets, census.KeySecretNames(vnet, layout.ValidatorOf(ordinal))...)
 		}
 		workload := layout.Workload(ordinal)
 		statefulSets = append(statefulSets, workload.NameIfKind(roster.StatefulSet))

@@ -79,7 +79,7 @@ func TestTheRoleOfANetworkReplacesEveryDefaultName(t *testing.T) {
 	base, err := ReadManifest("base")
 	require.NoError(t, err)
 	n := network("validator", "{pod}-keys")
-	n.Spec.Safety.MaxValidators, n.Spec.Keys.OperatorSecret = defaultMaxValidators, "{pod}-operator"
+	n.Spec.Safety.MaxValidators, n.Spec.Keys.OperatorSecret = roster.DefaultMaxValidators, "{pod}-operator"
 	rules := NetworkGrant(n, roster.LayoutOf(n)).Role.Rules
 	for _, r := range base.Roles["rollcall"] {
 		for _, verb := range r.Verbs {

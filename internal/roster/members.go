@@ -143,6 +143,24 @@ func (l Layout) ValidatorsForCount(count int) (Ordinals, error) {
 	return validators, nil
 }
 
+// DefaultMaxValidators is the CRD's default, for a network that the API server has not stored yet.
+const DefaultMaxValidators = 16
+
+// PossibleValidators returns the members, the retired validators and all candidates that the spec's names and limits allow.
+func (l Layout) PossibleValidators(vnet *v1alpha1.ValidatorNetwork) Ordinals {
+	// A replacement starts one validator more than the maximum. The error means that the spec lists fewer names.
+	ordinals, _ := l.ValidatorsForCount(cmp.Or(int(vnet.Spec.Safety.MaxValidators), DefaultMaxValidators) + 1)
+	for _, entry := range vnet.Status.Roster {
+		ordinals = append(ordinals, int(entry.Ordinal))
+	}
+	for _, name := range l.ListedRetiredNames() {
+		if ordinal, ok := l.Ordinal(name); ok {
+			ordinals = append(ordinals, ordinal)
+		}
+	}
+	return ordinals.Union(l.ListedValidators())
+}
+
 // CandidateAnnotation is set on a key Secret that the command add-candidate has generated. Its value is the
 // validator's name.
 const CandidateAnnotation = "rollcall.dev/candidate"

@@ -49,6 +49,7 @@ rules:
       - validator-13-keys
       - validator-14-keys
       - validator-15-keys
+      - validator-16-keys
   # To check whether the run that holds the lock still exists.
   - apiGroups: [argoproj.io]
     resources: [workflows]
@@ -115,6 +116,7 @@ rules:
       - validator-13-operator
       - validator-14-operator
       - validator-15-operator
+      - validator-16-operator
   # A resync passes its request to rollcall-node in the nodes' settings.
   - apiGroups: [""]
     resources: [configmaps]

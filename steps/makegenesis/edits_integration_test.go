@@ -31,6 +31,7 @@ func TestAnEditAfterTheGenesisIsReportedUntilANewGenesisHasIt(t *testing.T) {
 		require.Contains(t, message, "ROLLCALL_GENESIS_FUNDS is 700000000000upokt, but was 100000000000upokt", stage)
 	}
 
+	p.stopAndDeleteClaims(t)
 	configMaps := p.Admin().CoreV1().ConfigMaps(p.NS)
 	require.NoError(t, configMaps.Delete(t.Context(), "chain-genesis", metav1.DeleteOptions{}))
 	for range 2 {

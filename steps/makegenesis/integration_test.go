@@ -180,7 +180,7 @@ func TestKilledAfterEachWriteItGoesOn(t *testing.T) {
 
 	require.NoError(t, p.Admin().CoreV1().Secrets(p.NS).Delete(t.Context(), "validator-2-keys", metav1.DeleteOptions{}))
 	_, err = p.run(t.Context(), nil)
-	require.EqualError(t, err, "Secret "+p.NS+"/validator-2-keys is missing, but the genesis depends on its keys; restore the Secret; a new key would identify a different validator")
+	require.ErrorContains(t, err, "Secret "+p.NS+"/validator-2-keys is missing, and a new key would identify a different validator; restore the Secret")
 	require.Equal(t, fault.Refused, fault.CodeOf(err))
 }
 
@@ -289,6 +289,9 @@ func TestWhatNoGenesisCanBeMadeOf(t *testing.T) {
 		},
 		"the chain's genesis has no staking.params.unbonding; available fields: ": func(p *place) {
 			require.NoError(t, os.WriteFile(filepath.Join(p.Settings, "genesis.yaml"), []byte("staking: {params: {unbonding: 60s}}"), 0o600))
+		},
+		"the chain's genesis has no module stakng with settings; ": func(p *place) {
+			require.NoError(t, os.WriteFile(filepath.Join(p.Settings, "genesis.yaml"), []byte("app_state: {stakng: {}}"), 0o600))
 		},
 		`ROLLCALL_GENESIS_FUNDS: "5" is not an amount such as 1000000000stake`: func(p *place) { p.Funds = "5" },
 		"the chain binary's default genesis.json is missing from ":             func(p *place) { p.Folder = t.TempDir() },

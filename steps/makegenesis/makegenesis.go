@@ -4,7 +4,8 @@
 //
 // The step writes each key only to its Secret, and uses an existing Secret unchanged. With spec.keys.operatorSecret,
 // each operator key gets a separate Secret. With spec.keys.offline, no operator key is generated. Once a genesis
-// exists, nothing is generated, and the step only reports the settings that have changed since.
+// exists, nothing is generated, and the step only reports the settings that have changed since. A network that has
+// run before, by its status, its claims or its pods, never gets a second genesis or other keys for its members.
 //
 // Validators start only after all keys and the genesis exist. If the step is killed or runs concurrently with another
 // instance, it resumes from the existing objects. In the Job that runs this step, the chain binary validates the
@@ -44,7 +45,7 @@ import (
 type Config struct {
 	step.Common
 	Folder   string `envconfig:"GENESIS_FOLDER" default:"/work" desc:"directory with the genesis.json that the chain binary generated"`
-	Settings string `envconfig:"SETTINGS_FOLDER" default:"/settings" desc:"directory with an optional genesis.yaml that overrides values in app_state"`
+	Settings string `envconfig:"SETTINGS_FOLDER" default:"/settings" desc:"directory with an optional genesis.yaml that overrides values of the genesis"`
 	Stake    string `envconfig:"GENESIS_STAKE" desc:"stake of each genesis validator; defaults to the network's spec.stake.amount"`
 	Funds    string `envconfig:"GENESIS_FUNDS" desc:"comma-separated initial balance of each account, for example 1000000000stake,500uphoton"`
 	Accounts string `envconfig:"GENESIS_ACCOUNTS" desc:"space-separated further accounts with their initial balances, each as ADDRESS=COINS"`
@@ -96,19 +97,12 @@ func makeGenesis(ctx context.Context, s *step.Session, cfg Config) (step.Result,
 		return step.Result{}, fmt.Errorf("read settings: %w", err)
 	}
 	generator := genesisMaker{session: s, config: cfg, headlessService: statefulSet.Spec.ServiceName, settings: settings}
-	stored, err := generator.readStoredGenesis(ctx)
+	stored, err := generator.ensureGenesis(ctx)
+	if errors.Is(err, errDrafted) {
+		return step.Result{Message: err.Error()}, nil
+	}
 	if err != nil {
 		return step.Result{}, err
-	}
-	generator.isNewGenesis = stored == nil
-	if generator.isNewGenesis {
-		stored, err = generator.createGenesis(ctx)
-		if errors.Is(err, errDrafted) {
-			return step.Result{Message: err.Error()}, nil
-		}
-		if err != nil {
-			return step.Result{}, err
-		}
 	}
 	if cfg.Stage == stageDraft {
 		return step.Result{Message: "nothing to do: the genesis exists" + stored.changedInputsWarning()}, nil

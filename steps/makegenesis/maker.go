@@ -1,6 +1,7 @@
 package makegenesis
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -18,6 +19,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain/cosmos"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -41,20 +43,43 @@ type storedGenesis struct {
 // inputs returns the settings and environment variables from which the genesis is generated.
 func (m genesisMaker) inputs() genesis.Inputs { return genesis.InputsOf(m.settings, os.Environ()) }
 
-// readStoredGenesis returns the stored genesis, after checking that its Secrets exist. It returns nil if there is no
-// genesis yet.
-func (m genesisMaker) readStoredGenesis(ctx context.Context) (*storedGenesis, error) {
-	ns, vnet := m.session.Clients.Namespace, m.session.Network
-	genesisConfigMap, err := m.session.Clients.Kube.CoreV1().ConfigMaps(ns).Get(ctx, configMapName, metav1.GetOptions{})
+// ensureGenesis returns the stored genesis, and creates it if the network is new.
+func (m *genesisMaker) ensureGenesis(ctx context.Context) (*storedGenesis, error) {
+	existing, err := m.getConfigMap(ctx)
+	switch {
+	case err != nil:
+		return nil, err
+	case existing != nil && existing.Data[nodeapi.SummaryFile] == "":
+		return m.completeGenesis(ctx, existing)
+	case existing != nil:
+		return m.checkStoredGenesis(ctx, existing)
+	}
+	m.isNewGenesis = true
+	stored, err := m.createGenesis(ctx)
+	if fault.HasCode(err, fault.Refused) || apierrors.IsAlreadyExists(err) { // a concurrent run may have been faster
+		if existing, _ := m.getConfigMap(ctx); existing != nil {
+			return m.checkStoredGenesis(ctx, existing)
+		}
+	}
+	return stored, err
+}
+
+// getConfigMap returns the genesis ConfigMap; nil if it does not exist.
+func (m genesisMaker) getConfigMap(ctx context.Context) (*corev1.ConfigMap, error) {
+	ns := m.session.Clients.Namespace
+	configMap, err := m.session.Clients.Kube.CoreV1().ConfigMaps(ns).Get(ctx, configMapName, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
 		return nil, nil
 	}
-	if err != nil {
-		return nil, kube.WrapAPIError(err, "get", "configmaps", ns, configMapName)
-	}
+	return configMap, kube.WrapAPIError(err, "get", "configmaps", ns, configMapName)
+}
+
+// checkStoredGenesis checks that a stored genesis belongs to the network, and that its Secrets exist.
+func (m genesisMaker) checkStoredGenesis(ctx context.Context, configMap *corev1.ConfigMap) (*storedGenesis, error) {
+	ns, vnet := m.session.Clients.Namespace, m.session.Network
 	var stored genesis.Summary
-	if err := json.Unmarshal([]byte(genesisConfigMap.Data["network.json"]), &stored); err != nil {
-		return nil, fault.New(fault.Config, "ConfigMap %s/%s, entry network.json", ns, configMapName).Wrap(err).
+	if err := json.Unmarshal([]byte(configMap.Data[nodeapi.SummaryFile]), &stored); err != nil {
+		return nil, fault.New(fault.Config, "ConfigMap %s/%s, entry %s", ns, configMapName, nodeapi.SummaryFile).Wrap(err).
 			WithAdvice("Rollcall did not create this ConfigMap; use another namespace")
 	}
 	if stored.ChainID != vnet.Spec.Chain.ChainID {
@@ -63,58 +88,109 @@ func (m genesisMaker) readStoredGenesis(ctx context.Context) (*storedGenesis, er
 			WithAdvice("use another --name: a namespace holds only one network")
 	}
 	for _, validator := range stored.Nodes {
-		name := census.SecretName(vnet, validator.Ordinal)
-		_, err := m.session.Clients.Kube.CoreV1().Secrets(ns).Get(ctx, name, metav1.GetOptions{})
-		if apierrors.IsNotFound(err) {
-			return nil, fault.New(fault.Refused, "Secret %s/%s is missing, but the genesis depends on its keys", ns, name).
-				WithAdvice("restore the Secret; a new key would identify a different validator")
-		}
-		if err != nil {
-			return nil, kube.WrapAPIError(err, "get", "secrets", ns, name)
+		if err := m.requireSecrets(ctx, validator.Ordinal, census.SecretName(vnet, validator.Ordinal)); err != nil {
+			return nil, err
 		}
 	}
-	return &storedGenesis{stored, m.inputs().EditsSince(genesisConfigMap.Data)}, nil
+	return &storedGenesis{stored, m.inputs().EditsSince(configMap.Data)}, nil
 }
 
-// createGenesis generates the missing Secrets and the genesis. If another run does so concurrently, the object that was
-// created first is used.
+// createGenesis generates the missing Secrets and the genesis.
 func (m genesisMaker) createGenesis(ctx context.Context) (*storedGenesis, error) {
-	vnet := m.session.Network
-	if err := checkNetwork(vnet); err != nil {
-		return nil, err
-	}
-	adapter, err := cosmos.New(vnet.Spec.Chain.Options, vnet.Spec.Chain.ChainID, []chain.Endpoint{census.Endpoint(vnet, 0)})
+	params, err := m.readParameters()
 	if err != nil {
 		return nil, err
 	}
-	params := genesis.Network{
-		Chain: adapter, Denom: adapter.Denom(), StakedCount: int(vnet.Spec.Validators), Stake: m.config.Stake, Fee: m.config.Fee,
-		VotingPeriod: m.config.VotingPeriod,
+	defaultGenesis, err := readOptionalFile(m.config.Folder, nodeapi.GenesisFile)
+	if (err != nil || defaultGenesis == nil) && !m.config.KeysOnly {
+		return nil, fault.New(fault.Config, "the chain binary's default genesis.json is missing from %s", m.config.Folder).
+			WithAdvice("generate the file with rollcall-node init")
 	}
-	if params.Stake == "" {
-		params.Stake = vnet.Spec.Stake.Amount
+	if err := m.requireNewNetwork(ctx); err != nil {
+		return nil, err
+	}
+	if params.Validators, err = m.ensureKeys(ctx, params.Chain); err != nil {
+		return nil, err
+	}
+	var genesisJSON []byte
+	if !m.config.KeysOnly {
+		if genesisJSON, err = genesis.Build(defaultGenesis, params); err != nil {
+			return nil, err
+		}
+	}
+	if err := m.config.checkValidated(genesisJSON); err != nil {
+		return nil, err
+	}
+	configMap, err := m.configMapOf(params.Summary(), genesisJSON)
+	if err != nil {
+		return nil, err
+	}
+	ns := m.session.Clients.Namespace
+	_, err = m.session.Clients.Kube.CoreV1().ConfigMaps(ns).Create(ctx, configMap, metav1.CreateOptions{})
+	return &storedGenesis{Summary: *params.Summary()}, kube.WrapAPIError(err, "create", "configmaps", ns, configMapName)
+}
+
+// completeGenesis adds the peers and the summary to a ConfigMap in which a user has stored the genesis of a node's volume.
+func (m genesisMaker) completeGenesis(ctx context.Context, supplied *corev1.ConfigMap) (*storedGenesis, error) {
+	ns, genesisJSON := m.session.Clients.Namespace, []byte(supplied.Data[nodeapi.GenesisFile])
+	parsed, err := genesis.Parse(genesisJSON)
+	if err != nil || len(supplied.Data) > 1 || parsed.ChainID() != m.session.Network.Spec.Chain.ChainID {
+		return nil, fault.New(fault.Config, "ConfigMap %s/%s has other content than the %s of chain %s",
+			ns, configMapName, nodeapi.GenesisFile, m.session.Network.Spec.Chain.ChainID).
+			WithAdvice("Rollcall did not create this ConfigMap; use another namespace")
+	}
+	params, err := m.readParameters()
+	if err != nil {
+		return nil, err
+	}
+	params.StakedCount = parsed.GenTxCount()
+	if err := m.requireUsedKeys(ctx, params.StakedCount); err != nil {
+		return nil, err
+	}
+	if params.Validators, err = m.ensureKeys(ctx, params.Chain); err != nil {
+		return nil, err
+	}
+	configMap, err := m.configMapOf(params.Summary(), genesisJSON)
+	if err != nil {
+		return nil, err
+	}
+	configMap.ResourceVersion = supplied.ResourceVersion
+	_, err = m.session.Clients.Kube.CoreV1().ConfigMaps(ns).Update(ctx, configMap, metav1.UpdateOptions{})
+	return &storedGenesis{Summary: *params.Summary()}, kube.WrapAPIError(err, "update", "configmaps", ns, configMapName)
+}
+
+// readParameters validates the spec, the variables and the settings, and returns them without the validators.
+func (m genesisMaker) readParameters() (params genesis.Network, _ error) {
+	vnet := m.session.Network
+	if err := checkNetwork(vnet); err != nil {
+		return params, err
+	}
+	adapter, err := cosmos.New(vnet.Spec.Chain.Options, vnet.Spec.Chain.ChainID, []chain.Endpoint{census.Endpoint(vnet, 0)})
+	if err != nil {
+		return params, err
+	}
+	params = genesis.Network{
+		Chain: adapter, Denom: adapter.Denom(), StakedCount: int(vnet.Spec.Validators), Stake: cmp.Or(m.config.Stake, vnet.Spec.Stake.Amount),
+		Fee: m.config.Fee, VotingPeriod: m.config.VotingPeriod,
 	}
 	if m.config.KeysOnly {
 		params.StakedCount = 0
 	}
 	params.ValidatorBalance, err = parseFunds(m.config.Funds)
 	if err != nil && !m.config.KeysOnly {
-		return nil, err
+		return params, err
 	}
 	params.UserAccounts, err = genesis.ParseFundings(strings.Fields(m.config.Accounts), adapter.AccountPrefix())
 	if err != nil {
-		return nil, fault.New(fault.Config, "ROLLCALL_GENESIS_ACCOUNTS: %w", err)
+		return params, fault.New(fault.Config, "ROLLCALL_GENESIS_ACCOUNTS: %w", err)
 	}
 	params.Settings, err = parseSettings(m.settings)
-	if err != nil {
-		return nil, err
-	}
-	defaultGenesis, err := readOptionalFile(m.config.Folder, "genesis.json")
-	if (err != nil || defaultGenesis == nil) && !m.config.KeysOnly {
-		return nil, fault.New(fault.Config, "the chain binary's default genesis.json is missing from %s", m.config.Folder).
-			WithAdvice("generate the file with rollcall-node init")
-	}
-	for ordinal := range int(vnet.Spec.Safety.MaxValidators) {
+	return params, err
+}
+
+// ensureKeys returns all possible validators, and generates the Secrets that do not exist.
+func (m genesisMaker) ensureKeys(ctx context.Context, adapter *cosmos.Adapter) (validators []genesis.Validator, _ error) {
+	for ordinal := range int(m.session.Network.Spec.Safety.MaxValidators) {
 		secret, err := m.ensureKeySecret(ctx, adapter, ordinal)
 		if err != nil {
 			return nil, err
@@ -123,53 +199,34 @@ func (m genesisMaker) createGenesis(ctx context.Context) (*storedGenesis, error)
 		if err != nil {
 			return nil, err
 		}
-		params.Validators = append(params.Validators, validator)
+		validators = append(validators, validator)
 		m.session.Log.Debug("keys are ready", "validator", validator.Name, "address", validator.ConsensusAddress)
 	}
-	genesisJSON, ignoredModules, err := m.generateGenesisFile(defaultGenesis, params)
-	if err != nil {
-		return nil, err
-	}
-	if len(ignoredModules) > 0 {
-		m.session.Log.Warn("ignoring settings for modules that this version of the chain does not have", "modules", strings.Join(ignoredModules, ", "))
-	}
-	if err := m.config.checkValidated(genesisJSON); err != nil {
-		return nil, err
-	}
-	summary := params.Summary()
-	layout := roster.LayoutOf(vnet)
+	return validators, nil
+}
+
+// configMapOf returns the ConfigMap to store. To join an existing chain, it lists the accounts that a user must fund, and
+// has no genesis.
+func (m genesisMaker) configMapOf(summary *genesis.Summary, genesisJSON []byte) (*corev1.ConfigMap, error) {
+	layout := roster.LayoutOf(m.session.Network)
 	hostOf := func(validator genesis.Node) string {
 		return layout.PodName(validator.Ordinal) + "." + m.headlessService
 	}
-	genesisConfigMap, err := ConfigMap(vnet.Name, hostOf, summary, genesisJSON)
+	configMap, err := ConfigMap(m.session.Network.Name, hostOf, summary, genesisJSON)
 	if err != nil {
 		return nil, err
 	}
-	if m.config.KeysOnly {
-		delete(genesisConfigMap.Data, "genesis.json")
-		for _, validator := range summary.Nodes { // the accounts that a user must fund
-			if validator.Account != "" {
-				genesisConfigMap.Data["accounts"] += validator.Name + " " + validator.Account + "\n"
-			}
+	if !m.config.KeysOnly {
+		configMap.Data[genesis.InputsEntry] = m.inputs().Encode()
+		return configMap, nil
+	}
+	delete(configMap.Data, nodeapi.GenesisFile)
+	for _, validator := range summary.Nodes {
+		if validator.Account != "" {
+			configMap.Data["accounts"] += validator.Name + " " + validator.Account + "\n"
 		}
-	} else {
-		genesisConfigMap.Data[genesis.InputsEntry] = m.inputs().Encode()
 	}
-	ns := m.session.Clients.Namespace
-	_, err = m.session.Clients.Kube.CoreV1().ConfigMaps(ns).Create(ctx, genesisConfigMap, metav1.CreateOptions{})
-	if apierrors.IsAlreadyExists(err) {
-		return m.readStoredGenesis(ctx)
-	}
-	return &storedGenesis{Summary: *summary}, kube.WrapAPIError(err, "create", "configmaps", ns, configMapName)
-}
-
-// generateGenesisFile generates the genesis file of a new chain. It returns nothing if only keys are generated, to join
-// an existing chain.
-func (m genesisMaker) generateGenesisFile(defaultGenesis []byte, params genesis.Network) (genesisJSON []byte, ignoredModules []string, err error) {
-	if m.config.KeysOnly {
-		return nil, nil, nil
-	}
-	return genesis.Build(defaultGenesis, params)
+	return configMap, nil
 }
 
 // ensureKeySecret returns a validator's Secret, and creates it if it does not exist.

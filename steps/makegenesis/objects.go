@@ -12,6 +12,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/genesis"
+	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 )
 
 // This file builds the Kubernetes objects that hold a new network's keys and genesis.
@@ -19,7 +20,10 @@ import (
 // configMapName is the name of the ConfigMap with the network's public files: genesis.json (or genesis.json.gz),
 // persistent_peers (the genesis validators), later_peers (the validators that may join later), chain_id, network.json
 // and inputs.json.
-const configMapName = genesis.ConfigMapName
+const configMapName = nodeapi.GenesisConfigMap
+
+// networkLabel is on the generated objects, and on the validators' claims.
+const networkLabel = "rollcall.dev/network"
 
 // maxUncompressedSize is the size in bytes above which the genesis is compressed, because a ConfigMap holds only 1 MiB.
 const maxUncompressedSize = 900_000
@@ -60,11 +64,11 @@ func ConfigMap(networkName string, hostOf func(genesis.Node) string, summary *ge
 		Immutable:  ptr.To(true),
 		Data: map[string]string{
 			"persistent_peers": strings.Join(genesisPeers, ",") + "\n", "later_peers": strings.Join(laterPeers, ",") + "\n",
-			"chain_id": summary.ChainID + "\n", "network.json": string(summaryJSON) + "\n",
+			"chain_id": summary.ChainID + "\n", nodeapi.SummaryFile: string(summaryJSON) + "\n",
 		},
 	}
 	if len(genesisJSON) <= maxUncompressedSize {
-		object.Data["genesis.json"] = string(genesisJSON)
+		object.Data[nodeapi.GenesisFile] = string(genesisJSON)
 		return object, nil
 	}
 	var compressed bytes.Buffer
@@ -76,12 +80,12 @@ func ConfigMap(networkName string, hostOf func(genesis.Node) string, summary *ge
 	if err != nil {
 		return nil, fmt.Errorf("compress genesis: %w", err)
 	}
-	object.BinaryData = map[string][]byte{"genesis.json.gz": compressed.Bytes()}
+	object.BinaryData = map[string][]byte{nodeapi.CompressedGenesisFile: compressed.Bytes()}
 	return object, nil
 }
 
 // objectMeta returns the metadata of a generated object. It omits the label app.kubernetes.io/part-of, so that
 // uninstalling Rollcall by that label keeps the keys and the genesis.
 func objectMeta(name, networkName, component string) metav1.ObjectMeta {
-	return metav1.ObjectMeta{Name: name, Labels: map[string]string{"app.kubernetes.io/component": component, "rollcall.dev/network": networkName}}
+	return metav1.ObjectMeta{Name: name, Labels: map[string]string{"app.kubernetes.io/component": component, networkLabel: networkName}}
 }

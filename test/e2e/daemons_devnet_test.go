@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"regexp"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -33,7 +34,9 @@ func (c daemonChain) loadImage(t *testing.T) string {
 func (c daemonChain) manifest(t *testing.T, n *network, image string, flags ...string) string {
 	t.Helper()
 	args := []string{"new", "devnet", "--chain", c.profile, "--name", n.namespace, "--image", image, "--rollcall-image", rollcallImage, "--without-argo"}
-	return execute(t, "", "kubectl-rollcall", append(args, flags...)...)
+	manifest := execute(t, "", "kubectl-rollcall", append(args, flags...)...)
+	// The version of AtomOne that can be built here predates this module, so the genesis Job would refuse the entry.
+	return regexp.MustCompile(`(?m)^ +dynamicfee:\n +params:\n +fee_denom: uphoton\n`).ReplaceAllString(manifest, "")
 }
 
 // scaleDevnet takes a new network from 4 validators to 5 and back.

@@ -17,13 +17,13 @@ import (
 	"time"
 
 	yamlnode "go.yaml.in/yaml/v3"
-	"sigs.k8s.io/yaml"
 
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/genesis"
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/profile"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/cosmos"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/yamltext"
 )
 
 // Options describes the network to generate.
@@ -359,8 +359,12 @@ func (o *Options) genesisYAML() (string, error) {
 		"staking":  map[string]any{"params": map[string]any{"unbonding_time": formatSeconds(max(time.Minute, minUnbondingBlocks*o.BlockTime))}},
 		"slashing": map[string]any{"params": map[string]any{"downtime_jail_duration": "60s"}},
 	}
-	mergeMaps(overrides, o.Profile.Genesis)
-	encoded, err := yaml.Marshal(overrides)
+	fromProfile, err := genesis.NormalizeSettings(o.Profile.Genesis)
+	if err != nil {
+		return "", fault.New(fault.Config, "profile %s, field genesis", o.Profile.Name).Wrap(err)
+	}
+	mergeMaps(overrides, fromProfile)
+	encoded, err := yamltext.Encode(overrides)
 	if err != nil {
 		return "", fmt.Errorf("write genesis settings: %w", err)
 	}

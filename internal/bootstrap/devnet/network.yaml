@@ -267,7 +267,8 @@ metadata:
 rules:
   - {apiGroups: [rollcall.dev], resources: [validatornetworks], verbs: [get, list]}
   - {apiGroups: [apps], resources: [statefulsets], resourceNames: <workloads>, verbs: [get, patch]}
-  - {apiGroups: [""], resources: [configmaps], resourceNames: [chain-genesis], verbs: [get]}
+  - {apiGroups: [""], resources: [configmaps], resourceNames: [chain-genesis], verbs: [get, update]}
+  - {apiGroups: [""], resources: [persistentvolumeclaims], verbs: [list]}
   - {apiGroups: [""], resources: [secrets, configmaps], verbs: [create]}
   - apiGroups: [""]
     resources: [secrets]

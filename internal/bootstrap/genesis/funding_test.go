@@ -28,7 +28,7 @@ func TestAFundedAccountIsInTheGenesis(t *testing.T) {
 
 	adapter, err := cosmos.New(nil, "x-1", []chain.Endpoint{"http://validator-0.invalid"}) // Make sends no request
 	require.NoError(t, err)
-	text, _, err := Build([]byte(defaults), Network{Chain: adapter, Denom: "umine", UserAccounts: fundings})
+	text, err := Build([]byte(defaults), Network{Chain: adapter, Denom: "umine", UserAccounts: fundings})
 	require.NoError(t, err)
 	var made struct {
 		State struct {

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -19,8 +18,6 @@ const defaultDenom = "stake"
 type Genesis struct {
 	doc      map[string]any // the whole document
 	appState map[string]any // app_state, by module name
-	// accountCount is the number of accounts that AddAccount has added.
-	accountCount int
 }
 
 // Coin is an amount of a denomination.
@@ -57,12 +54,17 @@ func (g *Genesis) ChainID() string {
 	return id
 }
 
+// GenTxCount returns the number of genesis transactions.
+func (g *Genesis) GenTxCount() int {
+	txs, _ := valueAt(g.appState, "genutil.gen_txs").([]any)
+	return len(txs)
+}
+
 // SetBondDenom makes denom the bond denomination, and replaces the default denomination in all modules.
 func (g *Genesis) SetBondDenom(denom string) error {
 	renamed, _ := replaceStrings(g.appState, defaultDenom, denom).(map[string]any)
 	g.appState, g.doc["app_state"] = renamed, renamed
-	_, err := g.Merge(map[string]any{"staking": map[string]any{"params": map[string]any{"bond_denom": denom}}})
-	return err
+	return merge(g.appState, map[string]any{"staking": map[string]any{"params": map[string]any{"bond_denom": denom}}}, "")
 }
 
 // replaceStrings recursively replaces each string that equals old in a decoded JSON value. It modifies lists and
@@ -85,60 +87,6 @@ func replaceStrings(v any, old, replacement string) any {
 	return v
 }
 
-// Merge applies settings to app_state. An unknown field of a module is an error, because the chain would fail to
-// start. An unknown module is skipped, and its name is returned in unknownModules, because the set of modules differs between a chain's
-// versions.
-func (g *Genesis) Merge(settings map[string]any) (unknownModules []string, err error) {
-	known := map[string]any{}
-	for _, module := range slices.Sorted(maps.Keys(settings)) {
-		if _, ok := g.appState[module]; !ok {
-			unknownModules = append(unknownModules, module)
-			continue
-		}
-		known[module] = settings[module]
-	}
-	return unknownModules, merge(g.appState, known, "")
-}
-
-// merge copies values recursively into a decoded JSON object. It rejects a field that the object does not have, unless
-// the object is empty. path is the object's dotted path, for errors.
-func merge(into, from map[string]any, path string) error {
-	for _, key := range slices.Sorted(maps.Keys(from)) {
-		fieldPath := strings.TrimPrefix(path+"."+key, ".")
-		current, known := into[key]
-		if !known && len(into) > 0 {
-			return fault.New(fault.Config, "the chain's genesis has no %s", fieldPath).
-				WithAdvice("available fields: %s", strings.Join(slices.Sorted(maps.Keys(into)), ", "))
-		}
-		object, isObject := current.(map[string]any)
-		override, overrideIsObject := from[key].(map[string]any)
-		switch {
-		case isObject && overrideIsObject:
-			if err := merge(object, override, fieldPath); err != nil {
-				return err
-			}
-		case isObject:
-			return fault.New(fault.Config, "%s in the chain's genesis is an object, not a single value", fieldPath).
-				WithAdvice("available fields: %s", strings.Join(slices.Sorted(maps.Keys(object)), ", "))
-		default:
-			into[key] = matchType(current, from[key])
-		}
-	}
-	return nil
-}
-
-// matchType converts a number to a string if the value that it replaces is a string. A genesis has most numbers in
-// quotes, which users tend to omit.
-func matchType(current, value any) any {
-	if _, isString := current.(string); !isString {
-		return value
-	}
-	if n, ok := value.(json.Number); ok {
-		return n.String()
-	}
-	return value
-}
-
 // MinCommission returns x/staking's min_commission_rate, or an empty string if the chain has no such parameter.
 func (g *Genesis) MinCommission() string {
 	staking, _ := g.appState["staking"].(map[string]any)
@@ -154,10 +102,9 @@ func (g *Genesis) AddAccount(address string, coins []Coin) error {
 		"@type":          "/cosmos.auth.v1beta1.BaseAccount",
 		"address":        address,
 		"pub_key":        nil,
-		"account_number": strconv.Itoa(g.accountCount),
+		"account_number": strconv.Itoa(nextAccountNumber(valueAt(g.appState, "auth.accounts"))),
 		"sequence":       "0",
 	}
-	g.accountCount++
 	if err := g.appendToList("auth", "accounts", account); err != nil {
 		return err
 	}
@@ -165,6 +112,25 @@ func (g *Genesis) AddAccount(address string, coins []Coin) error {
 		bank["supply"] = []any{}
 	}
 	return g.appendToList("bank", "balances", map[string]any{"address": address, "coins": coins})
+}
+
+// nextAccountNumber returns a number above every account_number in a decoded JSON value. The chain renumbers accounts
+// that share a number.
+func nextAccountNumber(value any) (next int) {
+	switch value := value.(type) {
+	case []any:
+		for _, item := range value {
+			next = max(next, nextAccountNumber(item))
+		}
+	case map[string]any:
+		if number, err := strconv.Atoi(fmt.Sprint(value["account_number"])); err == nil {
+			return number + 1
+		}
+		for _, field := range value { // vesting and module accounts embed a base account
+			next = max(next, nextAccountNumber(field))
+		}
+	}
+	return next
 }
 
 // AddGenTx adds a validator's signed genesis transaction (gentx).

@@ -35,13 +35,11 @@ func TestAGenesisOfTheChainsOwn(t *testing.T) {
 	require.Equal(t, "x-1", g.ChainID())
 	require.Equal(t, "0.050000000000000000", g.MinCommission())
 	require.NoError(t, g.SetBondDenom("umine"))
-	without, err := g.Merge(map[string]any{
+	err := g.Merge(map[string]any{
 		"staking": map[string]any{"params": map[string]any{"unbonding_time": "60s", "max_validators": json.Number("20"), "historical": json.Number("7")}},
 		"bank":    map[string]any{"denom_metadata": []any{map[string]any{"base": "umine"}}},
-		"photon":  map[string]any{"params": map[string]any{}},
 	})
 	require.NoError(t, err)
-	require.Equal(t, []string{"photon"}, without)
 	require.NoError(t, g.AddAccount("mine1b", []Coin{{"umine", "5"}, {"uextra", "6"}}))
 	require.NoError(t, g.AddAccount("mine1a", []Coin{{"umine", "5"}}))
 	require.NoError(t, g.AddGenTx(json.RawMessage(`{"body": 1}`)))
@@ -72,7 +70,7 @@ func TestWhatAChainDoesNotHave(t *testing.T) {
 			"staking": map[string]any{"params": map[string]any{"unbonding": "60s"}}},
 		"crisis.constant_fee in the chain's genesis is an object, not a single value; available fields: amount, denom": {"crisis": map[string]any{"constant_fee": "5stake"}},
 	} {
-		_, err := read(t).Merge(settings)
+		err := read(t).Merge(settings)
 		require.EqualError(t, err, want)
 		require.Equal(t, fault.Config, fault.CodeOf(err))
 	}

@@ -1,7 +1,6 @@
 package genesis
 
 import (
-	"bytes"
 	"cmp"
 	"crypto/sha256"
 	"encoding/json"
@@ -9,8 +8,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-
-	"sigs.k8s.io/yaml"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
@@ -20,9 +17,7 @@ import (
 // genesis was made from, so that Rollcall can warn a user who edits them later and expects an effect.
 
 const (
-	// ConfigMapName is the name of the ConfigMap that stores the genesis.
-	ConfigMapName = "chain-genesis"
-	// InputsEntry is the key under which that ConfigMap stores the Inputs that the genesis was made from.
+	// InputsEntry is the key under which the genesis ConfigMap stores the Inputs that the genesis was made from.
 	InputsEntry = "inputs.json"
 	// EditAdvice tells the user what to do about the warning from DescribeEdits.
 	EditAdvice = "revert the edit, or reset the chain with a new genesis: see docs/guides/reset-a-chain.md"
@@ -50,18 +45,6 @@ type Inputs struct {
 // IsInput reports whether a variable of the genesis Job affects the content of the genesis.
 func IsInput(variable string) bool {
 	return strings.HasPrefix(variable, variablePrefix) && !slices.Contains(nonInputVariables, variable)
-}
-
-// ParseSettings decodes genesis.yaml.
-func ParseSettings(text []byte) (all map[string]any, _ error) {
-	asJSON, err := yaml.YAMLToJSONStrict(text)
-	if err != nil {
-		return nil, err
-	}
-	d := json.NewDecoder(bytes.NewReader(asJSON))
-	d.UseNumber()
-	err = d.Decode(&all)
-	return all, err
 }
 
 // InputsOf collects the inputs from the content of genesis.yaml and from the genesis Job's environment. environment

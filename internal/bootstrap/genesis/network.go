@@ -52,34 +52,33 @@ type Network struct {
 	KeyType string
 	// VotingPeriod is the voting period of governance proposals. If it is 0, the chain's default applies.
 	VotingPeriod time.Duration
-	// Settings override fields of app_state. The value "{account}" is replaced with the first validator's account
-	// address.
+	// Settings are the result of ParseSettings. The value "{account}" is replaced with the first validator's account address.
 	Settings map[string]any
 }
 
 // Build creates a network's genesis.json from defaults, which is the genesis that the chain binary's `init` command has
-// written. It also returns the modules in n.Settings that the chain does not have.
-func Build(defaults []byte, n Network) (text []byte, unknownModules []string, err error) {
+// written.
+func Build(defaults []byte, n Network) ([]byte, error) {
 	g, err := Parse(defaults)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	if got, want := g.ChainID(), n.Chain.ChainID(); got != want {
-		return nil, nil, fault.New(fault.Config, "the chain binary generated a genesis for %q, expected %q", got, want)
+		return nil, fault.New(fault.Config, "the chain binary generated a genesis for %q, expected %q", got, want)
 	}
 	if err := g.SetBondDenom(n.Denom); err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	g.SetVotingPeriod(n.VotingPeriod)
 	for i, v := range n.Validators {
 		if i == 0 { // the settings may refer to the first validator's account
 			settings, _ := replaceStrings(n.Settings, "{account}", v.Account).(map[string]any)
-			if unknownModules, err = g.Merge(settings); err != nil {
-				return nil, nil, err
+			if err := g.Merge(settings); err != nil {
+				return nil, err
 			}
 		}
 		if err := g.AddAccount(v.Account, n.ValidatorBalance); err != nil {
-			return nil, nil, err
+			return nil, err
 		}
 		if i >= n.StakedCount {
 			continue
@@ -92,17 +91,16 @@ func Build(defaults []byte, n Network) (text []byte, unknownModules []string, er
 			KeyType:       n.KeyType,
 		})
 		if err != nil {
-			return nil, nil, fmt.Errorf("stake %s in the genesis: %w", v.Name, err)
+			return nil, fmt.Errorf("stake %s in the genesis: %w", v.Name, err)
 		}
 		if err := g.AddGenTx(tx); err != nil {
-			return nil, nil, err
+			return nil, err
 		}
 	}
 	for _, f := range n.UserAccounts {
 		if err := g.AddAccount(f.Address, f.Coins); err != nil {
-			return nil, nil, err
+			return nil, err
 		}
 	}
-	text, err = g.Encode()
-	return text, unknownModules, err
+	return g.Encode()
 }

@@ -106,7 +106,7 @@ chains:
     module: {path: github.com/atomone-hub/atomone, version: v1.1.2, package: cmd/atomoned, cgo: false}
     devnet: likely
     notes:
-      - x/photon accepts fees only in uphoton, except as listed in its parameters; v1.1.2 does not have that module
+      - x/photon accepts fees only in uphoton, except as listed in its parameters; v1.1.2 does not have that module; for a version without x/dynamicfee, remove that entry from genesis.yaml
       - v1.1.2 is on SDK 0.47 and CometBFT 0.37
       - on the live network every commission is 5 %, so join it with commissionRate and commissionMaxRate 0.05
     at: d6828b70
@@ -292,7 +292,7 @@ chains:
     genesisFee: 56000000000000000axpla # 200,000 gas at that price
     devnet: likely
     notes: ["a devnet starts with Cosmos keys; for live operators with Ethereum keys, set the option operatorKey to ethsecp256k1"]
-    at: 99e0252
+    at: "99e0252"
     sources: ["xpladev/xpla: app/app.go, types/address.go, types/cointype.go, ante/sigverify.go, local_node.sh"]
 
   - name: mantrachain

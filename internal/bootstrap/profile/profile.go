@@ -8,6 +8,7 @@ package profile
 import (
 	"cmp"
 	_ "embed" // for chains.yaml
+	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -19,6 +20,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/spelling"
+	"github.com/rollcall-dev/rollcall/internal/yamltext"
 )
 
 //go:embed chains.yaml
@@ -72,7 +74,8 @@ type catalog struct {
 // loadCatalog parses chains.yaml once. A test calls it, so that an invalid file is never released.
 var loadCatalog = sync.OnceValues(func() (catalog, error) {
 	var parsed catalog
-	if err := yaml.UnmarshalStrict(builtInCatalog, &parsed); err != nil {
+	useNumber := func(d *json.Decoder) *json.Decoder { d.UseNumber(); return d }
+	if err := yaml.UnmarshalStrict(builtInCatalog, &parsed, useNumber); err != nil {
 		return catalog{}, fmt.Errorf("read the built-in profiles: %w", err)
 	}
 	for i := range parsed.Chains {
@@ -180,13 +183,28 @@ func Parse(text []byte, source string) (Profile, error) {
 	return p, nil
 }
 
+// maxProfileBytes limits a profile. Its genesis settings must fit in a ConfigMap.
+const maxProfileBytes = 512 << 10
+
+func decode(text []byte) (p Profile, _ error) {
+	exact, err := yamltext.Decode(text, maxProfileBytes)
+	if err != nil {
+		return p, err
+	}
+	if err := yaml.UnmarshalStrict(text, &p); err != nil {
+		return p, err
+	}
+	p.Genesis, _ = exact["genesis"].(map[string]any) // UnmarshalStrict has rounded its numbers
+	return p, nil
+}
+
 func parse(text []byte, source string) (Profile, error) {
 	chains, err := loadCatalog()
 	if err != nil {
 		return Profile{}, err
 	}
-	var p Profile
-	if err := yaml.UnmarshalStrict(text, &p); err != nil {
+	p, err := decode(text)
+	if err != nil {
 		return Profile{}, fault.New(fault.Config, "%s is not a valid profile: %w", source, err).
 			WithAdvice("print an example: %s", remedy.ShowProfile("pocket"))
 	}

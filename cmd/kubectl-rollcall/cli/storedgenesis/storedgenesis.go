@@ -40,7 +40,7 @@ func Read(ctx context.Context, clients *kube.Clients, networkName string) (state
 			return cmp.Or(a.CreationTimestamp.Compare(b.CreationTimestamp.Time), strings.Compare(a.Name, b.Name))
 		})
 	}
-	stored, err := core.ConfigMaps(clients.Namespace).Get(ctx, genesis.ConfigMapName, metav1.GetOptions{})
+	stored, err := core.ConfigMaps(clients.Namespace).Get(ctx, nodeapi.GenesisConfigMap, metav1.GetOptions{})
 	if err != nil || cmp.Or(stored.Labels["rollcall.dev/network"], networkName) != networkName {
 		return state
 	}

@@ -11,8 +11,7 @@ import (
 // fundedGenesis has the network's accounts and settings, and no stake.
 func fundedGenesis(defaults []byte, of genesis.Network) ([]byte, error) {
 	of.StakedCount = 0
-	text, _, err := genesis.Build(defaults, of)
-	return text, err
+	return genesis.Build(defaults, of)
 }
 
 // authorityGenesis is for the demo chain without x/staking. The first account is the authority.

@@ -93,7 +93,7 @@ func (o options) make(ctx context.Context) (*network, error) {
 	case o.powers != "":
 		made.genesis, err = unequalGenesis(defaults, of, strings.Split(o.powers, ","), unit)
 	default:
-		made.genesis, _, err = genesis.Build(defaults, of)
+		made.genesis, err = genesis.Build(defaults, of)
 	}
 	return made, err
 }
