@@ -61,10 +61,15 @@ func TestJoiningByTheFileOfNewNode(t *testing.T) {
 	}
 	n.WaitSynced(keeper)
 	forked := fork(t, n.RPC(1))
+	config := filepath.Join(n.Node(0).Home, "config")
+	genesis, err := os.ReadFile(filepath.Join(config, "genesis.json"))
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(filepath.Join(config, "draft.json"), bytes.Replace(genesis, []byte(`"60s"`), []byte(`"61s"`), 1), 0o600))
 	for want, change := range map[string]string{
 		"disagree about block 1: ": "--rpc=" + n.RPC(0) + "," + forked,
 		"got 1 distinct RPC nodes, but joining a chain requires two that agree": "--rpc=" + n.RPC(0) + "," + strings.Replace(n.RPC(0), "http", "tcp", 1),
 		"is a node of chain " + n.ChainID + ", not of other-1":                  "--join=other-1",
+		"differs from the genesis of the RPC nodes in app_state.":               "--genesis=" + published.URL + "/draft.json",
 		"connection refused":                                        "--rpc=" + n.RPC(0) + "," + n.RPC(newcomer),
 		"the file is not valid JSON":                                "--genesis=" + published.URL + "/config.toml",
 		"the file is an RPC response":                               "--genesis=" + n.RPC(0) + "/genesis",

@@ -125,8 +125,11 @@ func verifyChain(ctx context.Context, opts *devnet.Options) error {
 			}
 		}
 		genesisFile, err := join.DownloadGenesis(ctx, opts.Join.GenesisURL, opts.ChainID) // the last check, because the download may be large
+		if err != nil {
+			return err
+		}
 		opts.Join.GenesisSHA256 = join.Digest(genesisFile)
-		return err
+		return nodes.VerifyGenesis(ctx, genesisFile)
 	}()
 	if fault.HasCode(err, fault.Transient) || fault.HasCode(err, fault.Chain) {
 		return fault.New(fault.Config, "%w", err)

@@ -9,6 +9,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"path"
 	"strings"
@@ -69,8 +70,14 @@ func unpackGenesis(d *download, limit int64) ([]byte, error) {
 	if err != nil || int64(len(text)) > limit || !isTar(text) {
 		return text, err
 	}
-	var genesisFile []byte
-	for files := tar.NewReader(bytes.NewReader(text)); ; {
+	return genesisInArchive(text, limit)
+}
+
+// genesisInArchive returns the JSON file of a tar archive whose name marks it most clearly as the genesis.
+func genesisInArchive(archive []byte, limit int64) (content []byte, _ error) {
+	var best []string
+	bestRank := 0
+	for files := tar.NewReader(bytes.NewReader(archive)); ; {
 		header, err := files.Next()
 		if errors.Is(err, io.EOF) {
 			break
@@ -78,21 +85,38 @@ func unpackGenesis(d *download, limit int64) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		name := path.Base(header.Name)
-		// Hidden files are skipped, because macOS adds one with each file's extended attributes.
-		isJSON := header.Typeflag == tar.TypeReg && path.Ext(name) == ".json" && name[0] != '.'
-		preferred := genesisFile == nil || strings.Contains(name, "genesis")
-		if !isJSON || !preferred {
-			continue
-		}
-		if genesisFile, err = io.ReadAll(io.LimitReader(files, limit+1)); err != nil {
-			return nil, err
+		switch rank := genesisRank(header); {
+		case rank > bestRank:
+			best, bestRank = []string{header.Name}, rank
+			if content, err = io.ReadAll(io.LimitReader(files, limit+1)); err != nil {
+				return nil, err
+			}
+		case rank == bestRank && rank > 0:
+			best = append(best, header.Name)
 		}
 	}
-	if genesisFile == nil {
+	switch len(best) {
+	case 0:
 		return nil, errors.New("the archive contains no JSON file")
+	case 1:
+		return content, nil
+	default:
+		return nil, fmt.Errorf("the archive has several files that may be the genesis, such as %q and %q", best[0], best[1])
 	}
-	return genesisFile, nil
+}
+
+// genesisRank rates a file of an archive by its name; 0 if the file cannot be a genesis.
+func genesisRank(file *tar.Header) int {
+	switch name := strings.ToLower(path.Base(file.Name)); {
+	case file.Typeflag != tar.TypeReg, path.Ext(name) != ".json", name[0] == '.': // macOS adds a hidden file with each file's attributes
+		return 0
+	case name == "genesis.json":
+		return 3
+	case strings.Contains(name, "genesis"):
+		return 2
+	default:
+		return 1
+	}
 }
 
 // isTar reports whether content has the magic bytes of a tar header, and is not a JSON object.

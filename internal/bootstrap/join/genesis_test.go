@@ -25,6 +25,8 @@ func TestGenesis(t *testing.T) {
 		"zstd":                     {body: string(compress(t, "zstd", []byte(plain)))},
 		"lz4":                      {body: string(compress(t, "lz4", []byte(plain)))},
 		"tar.gz":                   {body: string(compress(t, "gzip", pack(t, "._genesis.json", "x", "net/genesis.json", plain, "peers.json", "[]")))},
+		"a pre-genesis follows it": {body: string(pack(t, "genesis.json", plain, "pre-genesis.json", `{"chain_id": "test-1"}`))},
+		"two of them":              {string(pack(t, "a/genesis.json", plain, "b/genesis.json", plain)), 0, fault.Config, `such as "a/genesis.json" and "b/genesis.json"`},
 		"a tar archive without it": {string(pack(t, "README", "x")), 0, fault.Config, "the archive contains no JSON file"},
 		"damaged gzip":             {string(flip(compress(t, "gzip", []byte(plain)), -6)), 0, fault.Config, "gzip: invalid checksum"},
 		"too large once unpacked":  {string(compress(t, "gzip", make([]byte, 2<<20))), 0, fault.Config, "is larger than 1 MiB"},

@@ -2,6 +2,7 @@ package comet
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"net"
 	"net/netip"
@@ -15,6 +16,20 @@ import (
 func (c *Client) BlockHash(ctx context.Context, endpoint chain.Endpoint, height int64) (hash string, blockTime time.Time, err error) {
 	header, err := c.querySignedHeader(ctx, endpoint, height)
 	return fmt.Sprintf("%X", header.block.hash), header.time, err
+}
+
+// Genesis returns the genesis that a node has started from, in the node's own encoding. A node refuses the request if
+// the genesis exceeds 16 MiB.
+func (c *Client) Genesis(ctx context.Context, endpoint chain.Endpoint) (genesis []byte, err error) {
+	err = c.call(ctx, endpoint, "genesis", nil, func(raw []byte) error {
+		var response struct {
+			Genesis json.RawMessage `json:"genesis"`
+		}
+		err := decode(raw, &response)
+		genesis = response.Genesis
+		return err
+	})
+	return genesis, err
 }
 
 // TxIndex returns whether a node indexes transactions: "on", "off", or empty if it does not report that.
