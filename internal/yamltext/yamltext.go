@@ -60,7 +60,8 @@ func (d *decoder) value(n *yaml.Node, depth int) (any, error) {
 	if depth > maxDepth {
 		return nil, fmt.Errorf("line %d: the nesting exceeds the limit of %d levels", n.Line, maxDepth)
 	}
-	if d.usedBytes += 1 + len(n.Value); d.usedBytes > d.maxBytes {
+	d.usedBytes += 1 + len(n.Value)
+	if d.usedBytes > d.maxBytes {
 		return nil, fmt.Errorf("with its aliases expanded, the document exceeds the limit of %d bytes", d.maxBytes)
 	}
 	switch n.Kind {

@@ -49,9 +49,14 @@ watcher:
   resources:
     requests: {cpu: 10m, memory: 32Mi}
     limits: {memory: 128Mi}
-# The workflows backup-state and restore-state. They need Argo; the plugin's backup and restore do not.
 backup:
+  # The workflows backup-state and restore-state. They need Argo; the schedule and the plugin's commands do not.
   enabled: true
+  # A cron schedule in UTC, such as "0 3 * * *". Each run writes a new file to the PersistentVolumeClaim.
+  schedule: ""
+  claim: ""
+  # The age public keys for which the scheduled backup encrypts the validators' keys.
+  recipients: []
 # Closes the PodDisruptionBudgets while the chain cannot spare a validator. Requires cronjob and watcher.
 drainGuard:
   enabled: false

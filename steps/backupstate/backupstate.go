@@ -1,8 +1,10 @@
 // Package backupstate writes a ValidatorNetwork's spec and status to a backup document.
 //
-// The step changes nothing except the destination. A file or ConfigMap is replaced atomically,
-// so it holds either the complete new backup or the previous one. Keys are included only if
-// recipients are specified, and are encrypted for those recipients.
+// The step changes nothing except the destination. The backup has the genesis if Rollcall has generated it. With
+// recipients, it has the keys of all members, candidates and retired validators, encrypted for those recipients. If the
+// genesis or a key that belongs in a Secret is missing, the step saves the rest and fails.
+//
+// A file or ConfigMap is replaced atomically, and only if it is a backup without any key that the new backup lacks.
 package backupstate
 
 import (
@@ -10,7 +12,11 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/backup"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -35,36 +41,49 @@ func writeBackup(ctx context.Context, s *step.Session, cfg Config) (step.Result,
 		return step.Result{}, err
 	}
 	options := backup.Options{CreatedBy: cfg.User, Now: s.Now}
+	options.Layout, err = workload.New(s.Clients, vnet).Layout(ctx)
+	if fault.HasCode(err, fault.Config) { // the StatefulSet may be lost, and the keys must still be saved
+		options.Layout, err = roster.LayoutOf(vnet), nil
+	}
+	if err != nil {
+		return step.Result{}, err
+	}
 	isSeparator := func(r rune) bool { return r == ',' || r == ' ' || r == '\n' }
 	options.Recipients = append(options.Recipients, strings.FieldsFunc(cfg.Recipients, isSeparator)...)
-	doc, err := backup.Create(ctx, s.Clients, s.Store, networkLock, options)
+	doc, gaps, err := backup.Create(ctx, s.Clients, s.Store, networkLock, options)
 	if err != nil {
 		return step.Result{}, err
 	}
-	encoded, err := doc.Marshal()
+	size, err := cfg.To.Write(ctx, s.Clients, doc, cfg.DryRun)
 	if err != nil {
 		return step.Result{}, err
 	}
-	keySummary, warnings := describeKeys(doc.Keys)
+	contents := describeContents(doc)
+	if len(gaps.Failures) > 0 {
+		return step.Result{}, fault.New(fault.Config, "the backup of network %s is incomplete, and has only %s", vnet.Name, contents).
+			Because("%s", fault.JoinClauses(gaps.Failures)).
+			WithAdvice("keep your earlier backups, and restore what is lost: %s; for a lost candidate, add its name to spec.retired; "+
+				"for operator keys outside the cluster, set spec.keys.offline", remedy.Restore())
+	}
+	message := fmt.Sprintf("backup of network %s: %s, %s, %d bytes", vnet.Name, plan.CountNoun(len(vnet.Status.Roster), "validator"), contents, size)
 	if cfg.DryRun {
-		return step.Result{Message: fmt.Sprintf("dry run: a backup of %d bytes is not written: %s%s", len(encoded), keySummary, warnings)}, nil
+		message = fmt.Sprintf("dry run: a backup of %d bytes is not written: %s", size, contents)
 	}
-	if err := cfg.To.Write(ctx, s.Clients, encoded); err != nil {
-		return step.Result{}, err
+	if len(gaps.Elsewhere) > 0 {
+		message += "; warning: " + strings.Join(gaps.Elsewhere, "; ")
 	}
-	validators := plan.CountNoun(len(vnet.Status.Roster), "validator")
-	return step.Result{Message: fmt.Sprintf("backup of network %s: %s, %s, %d bytes%s", vnet.Name, validators, keySummary, len(encoded), warnings)}, nil
+	return step.Result{Message: message}, nil
 }
 
-// describeKeys returns two parts of the step's message: a summary of the keys in the backup, and warnings about the
-// keys that are missing from it.
-func describeKeys(backupKeys *backup.Keys) (summary, warnings string) {
-	if backupKeys == nil {
-		return "no keys", ""
+// describeContents summarizes the keys and the genesis in a backup.
+func describeContents(doc *backup.Document) string {
+	summary := "no keys"
+	if doc.Keys != nil {
+		summary = plan.CountNoun(doc.Keys.Count(backup.ConsensusKey), "consensus key") + " and " +
+			plan.CountNoun(doc.Keys.Count(backup.OperatorKey), "operator key") + ", encrypted"
 	}
-	contents := backupKeys.Contents
-	if len(contents.Warnings) > 0 {
-		warnings = "; warning: " + strings.Join(contents.Warnings, "; ")
+	if doc.Genesis.HasFile() {
+		return "the genesis, " + summary
 	}
-	return plan.CountNoun(contents.ConsensusKeys, "consensus key") + " and " + plan.CountNoun(contents.OperatorKeys, "operator key") + ", encrypted", warnings
+	return summary
 }

@@ -3,8 +3,8 @@
 //
 // The step changes nothing if the document belongs to another network, was edited, or was
 // written by a newer version. It prints a diff before it writes. It never overwrites an
-// operation in progress or an existing key, and it can be repeated after an interruption at any
-// point.
+// operation in progress, an existing key or an existing genesis, and it can be repeated after an
+// interruption at any point.
 //
 // The step does not recreate a private consensus key that must no longer be in its Secret. That applies to a key that
 // the live status.roster or the backup marks as held by a remote signer, handed over or rotated, and to a key that a
@@ -18,12 +18,15 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/nodeapi"
+	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/backup"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -90,17 +93,17 @@ func Restore(ctx context.Context, s *step.Session, cfg Config, out io.Writer, co
 	if err != nil {
 		return step.Result{}, err
 	}
-	diff, err := backup.Diff(existing, target)
+	changes, err := describeChanges(ctx, s, doc, existing, target, keys)
 	if err != nil {
 		return step.Result{}, err
 	}
-	for _, line := range []string{diff, describeLeavingValidators(ctx, s, target), keys.String()} {
+	for _, line := range append(changes, describeLeavingValidators(ctx, s, target)) {
 		if line != "" {
 			fmt.Fprintln(out, strings.TrimSpace(line))
 		}
 	}
 	switch {
-	case diff == "" && keys.Len() == 0:
+	case len(changes) == 0:
 		return step.Result{Message: fmt.Sprintf("nothing to restore: network %s matches the backup of %s", name, doc.CreatedAt.Format(time.RFC3339))}, nil
 	case cfg.DryRun:
 		return step.Result{Message: "dry run: nothing is restored"}, nil
@@ -109,6 +112,26 @@ func Restore(ctx context.Context, s *step.Session, cfg Config, out io.Writer, co
 		return step.Result{Message: "nothing was restored"}, err
 	}
 	return applyRestore(ctx, cfg, s, doc, target, currentState)
+}
+
+// describeChanges returns a text for each kind of object that a restore would create or change.
+func describeChanges(
+	ctx context.Context, s *step.Session, doc *backup.Document, existing, target *v1alpha1.ValidatorNetwork, keys *backup.RestorableSecrets,
+) (changes []string, _ error) {
+	diff, err := backup.Diff(existing, target)
+	if err != nil {
+		return nil, err
+	}
+	if existing == nil {
+		diff = fmt.Sprintf("ValidatorNetwork to create: %s, with %s of chain %s, as of height %d",
+			target.Name, plan.CountNoun(int(target.Spec.Validators), "validator"), target.Spec.Chain.ChainID, target.Status.Height)
+	}
+	changes = []string{diff, keys.String()}
+	isMissing, err := doc.Genesis.IsMissing(ctx, s.Clients, target)
+	if isMissing {
+		changes = append(changes, "ConfigMap to create: "+nodeapi.GenesisConfigMap)
+	}
+	return slices.DeleteFunc(changes, func(text string) bool { return text == "" }), err
 }
 
 // readExisting returns the live ValidatorNetwork, or nil if there is none. A network that spans several Kubernetes
@@ -192,7 +215,7 @@ func decryptKeys(ctx context.Context, cfg Config, s *step.Session, doc *backup.D
 	return doc.DecryptKeys(ctx, s.Clients, string(ageIdentity), currentState)
 }
 
-// applyRestore takes the lock, and writes the Secrets and the ValidatorNetwork from the backup.
+// applyRestore takes the lock, and writes the Secrets, the genesis and the ValidatorNetwork from the backup.
 func applyRestore(
 	ctx context.Context, cfg Config, s *step.Session, doc *backup.Document, target *v1alpha1.ValidatorNetwork, currentState backup.LiveState,
 ) (res step.Result, err error) {
@@ -224,6 +247,9 @@ func applyRestore(
 		return res, err
 	}
 	if err := keys.Create(ctx); err != nil {
+		return res, err
+	}
+	if err := doc.Genesis.Restore(ctx, s.Clients, target); err != nil {
 		return res, err
 	}
 	desiredCount := network.TargetCount(target, network.CountInputs{})

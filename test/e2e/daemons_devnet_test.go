@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"path/filepath"
 	"regexp"
-	"regexp"
 	"strconv"
 	"strings"
 	"testing"

@@ -4,7 +4,6 @@ package e2e
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -43,10 +42,9 @@ func restoreNamespace(t *testing.T, d *demo) {
 		id, err := age.GenerateX25519Identity()
 		require.NoError(t, err)
 		dir := folder(t)
-		file, identity, genesis := filepath.Join(dir, "backup.yaml"), filepath.Join(dir, "key.txt"), filepath.Join(dir, "genesis.json")
+		file, identity := filepath.Join(dir, "backup.yaml"), filepath.Join(dir, "key.txt")
 		require.NoError(t, os.WriteFile(identity, []byte(id.String()), 0o600))
 		said := d.ok(t, "kubectl", "rollcall", "-n", namespace, "backup", "--to", file, "--recipient", id.Recipient().String())
-		require.NoError(t, os.WriteFile(genesis, d.configMap(t, "chain-genesis"), 0o600))
 
 		d.requireAudit(t)
 		d.audit = &audit{} // the restored chain begins at its genesis
@@ -59,9 +57,8 @@ func restoreNamespace(t *testing.T, d *demo) {
 			return len(lines) == 0, strings.Join(lines, "; ")
 		})
 		d.ok(t, "kubectl", "apply", "--server-side", "-f", "manifests/overlays/demo/namespace.yaml")
-		d.kubectl(t, "apply", "--server-side", "-f", genesis) // the chain's data is not Rollcall's
 		diff := d.ok(t, "kubectl", "rollcall", "-n", namespace, "restore", file, "--identity", identity, "--yes")
-		require.Contains(t, diff, fmt.Sprintf("+  validators: %d", n))
+		require.Contains(t, diff, fmt.Sprintf("with %d validators", n))
 		d.ok(t, "env", "RECONCILE=false", "test/demo/demo.sh", "up")
 
 		d.unwatched(t)
@@ -82,15 +79,4 @@ func (d *demo) runTemplate(t *testing.T, template string, parameters ...string) 
 		args = append(args, "-p", p)
 	}
 	return d.named(t, d.ok(t, "argo", args...)).wait(t)
-}
-
-// configMap is a ConfigMap without what the API server adds.
-func (d *demo) configMap(t *testing.T, name string) []byte {
-	t.Helper()
-	var m map[string]any
-	require.NoError(t, json.Unmarshal([]byte(d.kubectl(t, "get", "configmap", name, "-o", "json")), &m))
-	m["metadata"] = map[string]any{"name": name}
-	b, err := json.Marshal(m)
-	require.NoError(t, err)
-	return b
 }

@@ -48,7 +48,7 @@ func scheduledBackup(t *testing.T, n *network) {
 		document, err := backup.Parse([]byte(readFile(t, file)), file)
 		require.NoError(t, err)
 		require.NotNil(t, document.Keys)
-		for ordinal := range n.validators {
+		for ordinal := range n.candidates {
 			require.Contains(t, document.Keys.Secrets, n.secret(t, ordinal).Name)
 		}
 		n.rollcall(t, "restore", file, "--identity", key, "--yes") // compares the decrypted keys with the Secrets
@@ -56,11 +56,14 @@ func scheduledBackup(t *testing.T, n *network) {
 
 	execute(t, `{"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "backups"},
 		"spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Mi"}}}}`, "kubectl", "-n", n.namespace, "create", "-f", "-")
-	write("backup.patch.yaml", block("yaml"))
+	repository, tag, _ := strings.Cut(rollcallImage, ":")
+	helm := strings.TrimSpace(execute(t, "", "../tool.sh", "helm4"))
+	applyText(t, execute(t, block("yaml"), helm, "template", "rollcall", "../../manifests/chart", "-n", n.namespace, "--values", "-",
+		"--set", "image.repository="+repository+",image.tag="+tag, "--show-only", "templates/generated/scheduled-backup.yaml"))
 	output := sh(block("sh"))
-	require.Contains(t, output, fmt.Sprint(n.validators, " consensus keys"))
+	require.Contains(t, output, fmt.Sprint(n.candidates, " consensus keys"))
 	require.NotContains(t, output, "no consensus key")
-	require.Equal(t, "false", n.kubectl(t, "get", "cronjob/nightly-backup", "-o", "jsonpath={.spec.suspend}"))
+	require.Equal(t, "false", n.kubectl(t, "get", "cronjob/rollcall-backup", "-o", "jsonpath={.spec.suspend}"))
 	pod := n.kubectl(t, "get", "pods", "-l", "batch.kubernetes.io/job-name=first-backup", "-o", "jsonpath={.items[0].metadata.name}")
 	requireRestorable(write("demo.yaml", readFromBackupClaim(t, n, pod+".yaml")))
 

@@ -259,6 +259,7 @@ func documentationScenarios() []scenario.Group {
 		on(oneNode, unstarted(options{name: "shared", jailAfter: 540}),
 			row("namespace-admin", extended, "docs transcripts install", namespaceAdmin)).Alone(),
 		on(oneNode, page("helm-and-sentries.md", "my-chain"), row("helm-tutorial", extended, "docs transcripts adopt", helmTutorial)).Alone(),
+		on(oneNode, unstarted(options{name: "restore"}), row("restored-devnet", gate, "docs backup devnet", restoreDevnet)),
 		on(oneNode, devnet(options{name: "backups"}), row("scheduled-backup", extended, "docs backup", scheduledBackup)),
 		on(previousChart, unstarted(options{name: "helm-upgrade"}), row("helm-upgrade", extended, "docs install", helmUpgrade).Needs(previousBuild)),
 		on(emptyCluster, unstarted(options{}), row("laptop", extended, "laptop", laptopCommands).Needs(debianPackages("bsdtar", "libarchive-tools")).Final()),

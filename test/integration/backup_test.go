@@ -13,6 +13,7 @@ import (
 
 	"filippo.io/age"
 	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
@@ -77,7 +78,7 @@ func TestABackupBringsTheStateBackIntoAnEmptyNamespace(t *testing.T) {
 
 	e := v.restore(t, file, "dry", map[string]string{"DRY_RUN": "true"})
 	e.is(t, 0)
-	require.Contains(t, e.stdout, "+  validators: 4")
+	require.Contains(t, e.stdout, "ValidatorNetwork to create: demo, with 4 validators")
 	_, err := v.networks().Get(t.Context(), "demo", metav1.GetOptions{})
 	require.Error(t, err, "a dry run restores nothing")
 
@@ -165,6 +166,48 @@ func TestKeysComeBackOnlyWhereTheyAreMissing(t *testing.T) {
 	now, err := api.Get(t.Context(), "validator-1-keys", metav1.GetOptions{})
 	require.NoError(t, err)
 	require.Equal(t, back.Data, now.Data)
+}
+
+func TestABackupHasTheCandidatesAndTheGenesis(t *testing.T) {
+	t.Parallel()
+	v := newVault(t)
+	id, err := age.GenerateX25519Identity()
+	require.NoError(t, err)
+	secrets, configMaps := v.Admin().CoreV1().Secrets(v.NS), v.Admin().CoreV1().ConfigMaps(v.NS)
+	candidate, err := secrets.Create(t.Context(), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "validator-12-keys"}, Data: newKeys(t)}, metav1.CreateOptions{})
+	require.NoError(t, err)
+	genesis, err := configMaps.Create(t.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "chain-genesis"}, Data: map[string]string{
+		"genesis.json": `{"chain_id": "test-1"}`, "network.json": `{"chainID": "test-1", "nodes": [{"name": "validator-12"}]}`,
+	}}, metav1.CreateOptions{})
+	require.NoError(t, err)
+	file := filepath.Join(t.TempDir(), "backup.yaml")
+	withKeys := map[string]string{"BACKUP_TO": file, "BACKUP_RECIPIENTS": id.Recipient().String()}
+	v.must(t, "backup-state", "complete", withKeys)
+
+	t.Run("a backup without keys does not replace it", func(t *testing.T) {
+		v.run(t, "backup-state", "keyless", map[string]string{"BACKUP_TO": file}).is(t, 5, "specify a recipient")
+	})
+	require.NoError(t, secrets.Delete(t.Context(), candidate.Name, metav1.DeleteOptions{}))
+	t.Run("a missing key is a failure", func(t *testing.T) {
+		v.run(t, "backup-state", "lossy", withKeys).is(t, 5, "only that backup has the consensus key of validator-12")
+		withKeys["BACKUP_TO"] = file + ".new"
+		v.run(t, "backup-state", "incomplete", withKeys).is(t, 2, "no consensus key of validator-12")
+		require.FileExists(t, file+".new", "the other keys are saved")
+	})
+
+	require.NoError(t, configMaps.Delete(t.Context(), genesis.Name, metav1.DeleteOptions{}))
+	v.restore(t, file, "restore", map[string]string{"IDENTITY_FILE": save(t, id.String())}).is(t, 0, "1 Secrets created")
+	restoredKeys, err := secrets.Get(t.Context(), candidate.Name, metav1.GetOptions{})
+	require.NoError(t, err)
+	require.Equal(t, candidate.Data, restoredKeys.Data)
+	restored, err := configMaps.Get(t.Context(), genesis.Name, metav1.GetOptions{})
+	require.NoError(t, err)
+	require.Equal(t, genesis.Data, restored.Data)
+
+	require.NoError(t, configMaps.Delete(t.Context(), genesis.Name, metav1.DeleteOptions{}))
+	_, err = configMaps.Create(t.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: genesis.Name}, Data: map[string]string{"genesis.json": "{}"}}, metav1.CreateOptions{})
+	require.NoError(t, err)
+	v.restore(t, file, "other", nil).is(t, 5, "has another genesis than the backup")
 }
 
 func TestABackupThatDoesntFitChangesNothing(t *testing.T) {

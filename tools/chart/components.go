@@ -11,7 +11,7 @@ import (
 // component is a directory below manifests that becomes a template of the chart.
 type component struct {
 	dir string
-	// value is the key of its switch in values.yaml; empty if it is always installed.
+	// value is the path of its switch in values.yaml; empty if it is always installed.
 	value string
 	// needsArgo is true if all its objects are useless without Argo.
 	needsArgo bool
@@ -20,19 +20,20 @@ type component struct {
 // The component openshift has no objects; withValues applies its switch.
 var components = []component{
 	{dir: "base"},
-	{dir: "components/admission-policy", value: "admissionPolicy"},
-	{dir: "components/backup", value: "backup", needsArgo: true},
-	{dir: "components/cronjob", value: "cronjob"},
-	{dir: "components/delete-guard", value: "deleteGuard"},
-	{dir: "components/drain-guard", value: "drainGuard"},
-	{dir: "components/gitops-guard", value: "gitopsGuard"},
-	{dir: "components/keep-replicas", value: "keepReplicas"},
-	{dir: "components/monitoring", value: "monitoring"},
-	{dir: "components/own-workloads", value: "ownWorkloads"},
-	{dir: "components/prometheus-operator", value: "prometheusOperator"},
-	{dir: "components/resync-job", value: "resyncJob"},
-	{dir: "components/user-roles", value: "userRoles"},
-	{dir: "components/watcher", value: "watcher"},
+	{dir: "components/admission-policy", value: "admissionPolicy.enabled"},
+	{dir: "components/backup", value: "backup.enabled", needsArgo: true},
+	{dir: "components/cronjob", value: "cronjob.enabled"},
+	{dir: "components/delete-guard", value: "deleteGuard.enabled"},
+	{dir: "components/drain-guard", value: "drainGuard.enabled"},
+	{dir: "components/gitops-guard", value: "gitopsGuard.enabled"},
+	{dir: "components/keep-replicas", value: "keepReplicas.enabled"},
+	{dir: "components/monitoring", value: "monitoring.enabled"},
+	{dir: "components/own-workloads", value: "ownWorkloads.enabled"},
+	{dir: "components/prometheus-operator", value: "prometheusOperator.enabled"},
+	{dir: "components/resync-job", value: "resyncJob.enabled"},
+	{dir: "components/user-roles", value: "userRoles.enabled"},
+	{dir: "components/watcher", value: "watcher.enabled"},
+	{dir: "helm/scheduled-backup", value: "backup.schedule"},
 }
 
 // condition returns the Helm expression under which an object of an API group is installed; empty
@@ -40,7 +41,7 @@ var components = []component{
 func (c component) condition(group string) string {
 	var all []string
 	if c.value != "" {
-		all = append(all, ".Values."+c.value+".enabled")
+		all = append(all, ".Values."+c.value)
 	}
 	if c.needsArgo || group == "argoproj.io" {
 		all = append(all, `(include "rollcall.argo" .)`)

@@ -42,7 +42,7 @@ func TestEveryComponentHasASwitchWithADefaultAndASchema(t *testing.T) {
 
 	switches := map[string]string{"components/openshift": "openshift"}
 	for _, c := range components {
-		switches[c.dir] = c.value
+		switches[c.dir] = strings.TrimSuffix(c.value, ".enabled")
 	}
 	dirs, err := os.ReadDir(filepath.Join(manifests, "components"))
 	require.NoError(t, err)

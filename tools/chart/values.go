@@ -53,10 +53,7 @@ func (d *document) withValues(o *resource.Resource) error {
 		d.replace(metadata, "name", "name: rollcall-guard")
 		d.set(child(d.root, "data"), "budgets", `join "," .Values.drainGuard.budgets`)
 	case kind == "CronJob":
-		if name == "reconcile" {
-			d.set(spec, "schedule", ".Values.cronjob.schedule")
-		}
-		d.pod(child(spec, "jobTemplate", "spec", "template"), ".Values.resources", ".Values.podAnnotations")
+		d.cronJob(name, spec)
 	case kind == "Deployment":
 		d.watcher(spec)
 	case kind == "WorkflowTemplate":
@@ -66,6 +63,32 @@ func (d *document) withValues(o *resource.Resource) error {
 		d.add(child(metadata, "labels"), "{{- with .Values.prometheusOperator.labels }}{{ toYaml . | nindent INDENT }}{{ end }}")
 	}
 	return nil
+}
+
+func (d *document) cronJob(name string, spec *yaml.Node) {
+	template := child(spec, "jobTemplate", "spec", "template")
+	switch name {
+	case "reconcile":
+		d.set(spec, "schedule", ".Values.cronjob.schedule")
+	case "rollcall-backup":
+		d.set(spec, "schedule", ".Values.backup.schedule")
+		d.backupDestination(child(template, "spec"))
+	}
+	d.pod(template, ".Values.resources", ".Values.podAnnotations")
+}
+
+// backupDestination makes each run write a new file to the claim.
+func (d *document) backupDestination(pod *yaml.Node) {
+	container := items(pod, "containers")[0]
+	addItem := func(list *yaml.Node, text string) *yaml.Node {
+		item := yaml.MustParse(text).YNode()
+		list.Content = append(list.Content, item)
+		return item
+	}
+	addItem(child(container, "env"), "name: ROLLCALL_BACKUP_TO\nvalue: /backup/$(ROLLCALL_POD).yaml")
+	d.set(addItem(child(container, "env"), "name: ROLLCALL_BACKUP_RECIPIENTS"), "value", `join "," .Values.backup.recipients`)
+	addItem(child(container, "volumeMounts"), "name: backup\nmountPath: /backup")
+	d.set(addItem(child(pod, "volumes"), "name: backup"), "persistentVolumeClaim", `dict "claimName" .Values.backup.claim`)
 }
 
 func (d *document) watcher(spec *yaml.Node) {

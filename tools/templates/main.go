@@ -45,6 +45,7 @@ func render() (map[string]string, error) {
 	add("manifests/base/verify.yaml", "verify.yaml", verifier)
 	add("manifests/components/cronjob/cronjob.yaml", "reconcile.yaml", reconciler)
 	add("manifests/components/watcher/deployment.yaml", "watcher.yaml", watcher)
+	add("manifests/helm/scheduled-backup/cronjob.yaml", "backup.yaml", backupWriter)
 	add("manifests/helm/remove-first.yaml", "helm-hook.yaml", helmHook())
 	return files, errors.Join(err, demo(files))
 }

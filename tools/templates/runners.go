@@ -17,13 +17,17 @@ type runner struct {
 	Env        []variable
 	Reconciles bool // it maintains the drain guard
 	Serves     bool // it runs permanently, with metrics and probes
+	Writes     bool // it can write to a volume
 }
 
 // variable is an environment variable. Its value is YAML.
 type variable struct{ Name, Value string }
 
 var (
-	verifier   = runner{ServiceAccount: "rollcall", Container: runStep, Image: image, Command: "verify-consensus"}
+	verifier     = runner{ServiceAccount: "rollcall", Container: runStep, Image: image, Command: "verify-consensus"}
+	backupWriter = runner{
+		ServiceAccount: "rollcall", Container: runStep, Image: image, Command: "backup-state", Env: []variable{{"ROLLCALL_USER", "backup"}}, Writes: true,
+	}
 	reconciler = runner{
 		ServiceAccount: "rollcall-reconcile", Container: "reconcile", Image: image, Command: "reconcile", Kind: "Job",
 		Env: []variable{{"ROLLCALL_USER", "reconcile"}, {"ROLLCALL_JOB_DEADLINE", "24h"}}, Reconciles: true,

@@ -27,10 +27,10 @@ func (o *globalOptions) backupCommand() *cobra.Command {
 	var recipients []string
 	cmd := &cobra.Command{
 		Use:   "backup",
-		Short: "Write the network's state to a backup document",
-		Example: `  kubectl rollcall backup > demo.yaml
-  kubectl rollcall backup --to configmap/demo-backup
-  kubectl rollcall backup --to demo.yaml --recipient age1...   # with the keys, encrypted`,
+		Short: "Write the network's state, its genesis and its keys to a backup document",
+		Example: `  kubectl rollcall backup --to demo.yaml --recipient age1...   # with the keys, encrypted
+  kubectl rollcall backup --to configmap/demo-backup           # without keys
+  kubectl rollcall backup > state.yaml`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			location, err := parseBackupLocation(destination)

@@ -96,7 +96,7 @@ func (g *Genesis) rejectIneffective(settings map[string]any) error {
 	}
 	const bondDenom = "staking.params.bond_denom"
 	if denom, staked := valueAt(settings, bondDenom), valueAt(g.appState, bondDenom); denom != nil && denom != staked {
-		return fault.New(fault.Config, "%s is %v, but the validators stake %v", bondDenom, denom, staked).
+		return fault.New(fault.Config, "%s is %v, but the validators stake in %v", bondDenom, denom, staked).
 			WithAdvice("remove that entry of genesis.yaml, and set options.denom in the chain's profile")
 	}
 	for _, legacy := range []string{"gov.deposit_params", "gov.voting_params", "gov.tally_params"} {

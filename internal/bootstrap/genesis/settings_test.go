@@ -103,8 +103,8 @@ func TestASettingWithoutEffectIsRefusedByName(t *testing.T) {
 		"staking: {}\napp_state: {staking: {}}":            "staking is set in two places",
 		"gov: {voting_params: {voting_period: 5s}}":        "ignores gov.voting_params; move its fields to gov.params",
 		"bank: {supply: [{denom: stake, amount: 5}]}":      "bank.supply cannot be set",
-		"staking: {params: {bond_denom: uother}}":          "staking.params.bond_denom is uother, but the validators stake stake",
-		"staking: {params: {bond_denom: {denom: uother}}}": "but the validators stake stake",
+		"staking: {params: {bond_denom: uother}}":          "staking.params.bond_denom is uother, but the validators stake in stake",
+		"staking: {params: {bond_denom: {denom: uother}}}": "but the validators stake in stake",
 	} {
 		t.Run(settings, func(t *testing.T) {
 			t.Parallel()

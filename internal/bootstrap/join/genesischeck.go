@@ -45,7 +45,8 @@ func (n RPCNodes) VerifyGenesis(ctx context.Context, text []byte) error {
 		if text, err := n.Client.Genesis(ctx, endpoint); err != nil || json.Unmarshal(text, &served) != nil || len(served.AppState) == 0 {
 			continue
 		}
-		if difference = file.firstDifference(served); difference == "" {
+		difference = file.firstDifference(served)
+		if difference == "" {
 			return nil
 		}
 	}

@@ -60,7 +60,7 @@ func (c Config) checkChainNotReset(ctx context.Context, local localNode) error {
 		"it ends with block %d of %s, and the chain on %s has replaced that block",
 		c.Name, local.chainID, head.Height, head.Time.UTC().Format(time.RFC3339), fault.JoinNames(peersOnNewerHistory)).
 		WithAdvice("if the chain was reset on purpose, delete the PersistentVolumeClaim and the pod of %s; "+
-			"otherwise keep this volume, stop the nodes of the newer history, and delete their claims", c.Name)
+			"otherwise keep this volume and stop the nodes of the newer history; delete their claims only if that history is not needed", c.Name)
 }
 
 // awaitBlocks polls peersWithBlocks until it returns a peer, or until maxWait has passed.

@@ -28,7 +28,7 @@ func (c Config) checkKeyOwnership(ctx context.Context, local *localNode, volume 
 		}
 		return fault.New(fault.Refused,
 			"the volume of %s belongs to consensus key %s, but Secret %s-keys has key %s", c.Name, volume.consensusAddress, c.Name, local.address).
-			WithAdvice("restore the Secret, or delete the PersistentVolumeClaim if the old key is retired; " +
+			WithAdvice("restore the Secret; only if the old key is retired and other nodes have the chain, delete the PersistentVolumeClaim; " +
 				"after a rotation on the chain, the node starts once a peer reports the new key")
 	}
 	local.lastSignedHeight = volume.lastSignedHeight

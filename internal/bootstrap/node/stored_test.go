@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/yaml"
 
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/genesis"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
@@ -40,6 +42,35 @@ func TestAVolumeOfRelease149a465(t *testing.T) {
 	require.Contains(t, log.Sync.Detail, "no synced peer reports", "the stored result of the request")
 	require.Equal(t, "previous\n", string(read(t, c.Home, "data/application.db/mark")))
 	for _, file := range []func(string) string{identityFile, signingStateFile, handoverFile} {
+		require.Equal(t, read(t, file(stored)), read(t, file(c.Home)))
+	}
+}
+
+// Release 8bb9c874 wrote this volume and its Secret in the demo, through an upgrade at a halt height. A placeholder
+// stands for the databases.
+func TestAVolumeAndASecretOfRelease8bb9c874(t *testing.T) {
+	t.Parallel()
+	const stored = "testdata/volume-8bb9c874"
+	c := site(t)
+	require.NoError(t, os.CopyFS(c.Home, os.DirFS(stored)))
+	var secret corev1.Secret
+	require.NoError(t, yaml.UnmarshalStrict(read(t, "testdata/secret-8bb9c874.yaml"), &secret))
+	for entry, content := range secret.Data {
+		write(t, filepath.Join(c.SecretsDir, entry), string(content))
+	}
+	write(t, filepath.Join(c.GenesisDir, "persistent_peers"), secret.Annotations["rollcall.dev/node-id"]+"@validator-0.invalid:26656")
+	_, err := run(t, c)
+	require.ErrorContains(t, err, "belongs to another network")
+	require.ErrorContains(t, err, "keep this volume, and restore its genesis")
+
+	write(t, filepath.Join(c.GenesisDir, "genesis.json"), string(read(t, stored, "config/genesis.json")))
+	_, err = run(t, c)
+	require.ErrorContains(t, err, "restarts with the last settings that worked", "the fake binary exits at once, with other settings than the demo's")
+	_, err = run(t, c)
+	require.NoError(t, err)
+	require.Contains(t, string(read(t, c.Home, "saw-config.toml")), "flush_throttle_timeout", "a setting of the demo")
+	require.Equal(t, "previous\n", string(read(t, c.Home, "data/application.db/mark")))
+	for _, file := range []func(string) string{identityFile, signingStateFile} {
 		require.Equal(t, read(t, file(stored)), read(t, file(c.Home)))
 	}
 }

@@ -86,7 +86,8 @@ func checkVolume(home, name, genesisSHA256 string) (keyState volumeKeyState, err
 	if hasIdentity && stored.GenesisSHA256 != genesisSHA256 {
 		return keyState, fault.New(fault.Refused, "the volume of %s belongs to another network (genesis %.12s, not %.12s)",
 			name, stored.GenesisSHA256, genesisSHA256).
-			WithAdvice("delete the PersistentVolumeClaim to join the new network")
+			WithAdvice("keep this volume, and restore its genesis: see docs/guides/backup-and-restore.md#without-the-genesis; " +
+				"only if you have reset the chain on purpose, delete the PersistentVolumeClaim")
 	}
 	keyState.consensusAddress = stored.ConsensusAddress
 	keyState.lastSignedHeight, keyState.hasSignature, err = readLastSignedHeight(home)

@@ -1,8 +1,6 @@
 package backup
 
 import (
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -198,47 +196,10 @@ func TestKeysAreOnlyForWhoWasNamed(t *testing.T) {
 	require.ErrorContains(t, err, "not an age public key; create a key pair with age-keygen")
 }
 
-func TestAFileIsWholeOrAsBefore(t *testing.T) {
-	t.Parallel()
-	path := filepath.Join(t.TempDir(), "backup.yaml")
-	require.NoError(t, Location(path).Write(t.Context(), nil, []byte("one")))
-	require.NoError(t, Location(path).Write(t.Context(), nil, []byte("two")))
-	b, err := Location(path).Read(t.Context(), nil)
-	require.NoError(t, err)
-	require.Equal(t, "two", string(b))
-	info, err := os.Stat(path)
-	require.NoError(t, err)
-	require.EqualValues(t, 0o600, info.Mode().Perm())
-	entries, err := os.ReadDir(filepath.Dir(path))
-	require.NoError(t, err)
-	require.Len(t, entries, 1, "nothing half-written is left")
-	err = Location(filepath.Join(path, "no", "folder")).Write(t.Context(), nil, nil)
-	require.Equal(t, fault.Config, fault.CodeOf(err))
-	_, err = Location(path+".missing").Read(t.Context(), nil)
-	require.Equal(t, fault.Config, fault.CodeOf(err))
-}
-
 func TestPlaces(t *testing.T) {
 	t.Parallel()
 	for text, ok := range map[string]bool{"-": true, "/backup/x.yaml": true, "configmap/demo": true, "configmap/": false, "": false} {
 		var p Location
 		require.Equal(t, ok, p.UnmarshalText([]byte(text)) == nil, text)
 	}
-}
-
-func TestKeysThatRemoteSignersHaveAreNamed(t *testing.T) {
-	t.Parallel()
-	n := &v1alpha1.ValidatorNetwork{}
-	n.Spec.Chain.Adapter, n.Spec.Workload.StatefulSet = "cometbft", "validator"
-	n.Spec.Keys = v1alpha1.KeysSpec{Secret: "{pod}-keys", ConsensusEntry: "priv_validator_key.json", PublicEntry: "pub_validator_key.json"}
-	n.Status.Roster = []v1alpha1.RosterEntry{{Ordinal: 0}, {Ordinal: 1}, {Ordinal: 2}}
-	public := []byte(`{"type":"tendermint/PubKeyEd25519","value":"` + strings.Repeat("A", 43) + `="}`)
-	require.Equal(t, Contents{Warnings: []string{
-		"no consensus key of validator-1 (back up the key at the remote signer)",
-		"no consensus key of validator-0, validator-2 (the Secret has no valid private key: correct it and repeat the backup)",
-	}}, contentsOf(n, secretData{
-		"validator-0-keys": {"priv_validator_key.json": []byte("{}")},
-		"validator-1-keys": {"pub_validator_key.json": public},
-		"validator-2-keys": {"priv_validator_key.json": []byte("{}"), "pub_validator_key.json": public},
-	}))
 }

@@ -112,10 +112,9 @@ func memberClusterNames(n *v1alpha1.ValidatorNetwork, live LiveState) []string {
 // Suppose that a validator has moved from cluster A to B since the backup. The live status.roster normally shows that
 // move. If the status was lost, only the Secret in B shows it, and restoring the key to A would create a second
 // signer.
-func (r *RestorableSecrets) checkNoKeyCopyElsewhere(ctx context.Context, n *v1alpha1.ValidatorNetwork, clusters []string) error {
+func (r *RestorableSecrets) checkNoKeyCopyElsewhere(ctx context.Context, n *v1alpha1.ValidatorNetwork, validators roster.Ordinals, clusters []string) error {
 	layout := roster.LayoutOf(n)
-	for _, entry := range n.Status.Roster {
-		ordinal := int(entry.Ordinal)
+	for _, ordinal := range validators {
 		id := keySecretID(n, ordinal)
 		publicKey, err := keys.ParseConsensus(r.secrets[id][layout.ConsensusKeyEntry(ordinal)])
 		if err != nil || !slices.Contains(r.missing, id) {

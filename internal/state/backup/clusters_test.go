@@ -24,10 +24,10 @@ func TestARestoreDoesNotUndoAMove(t *testing.T) {
 	id, live := keySecretID(n, 0), n.DeepCopy()
 	cluster, name := splitID(id)
 	require.Equal(t, []string{"cluster/a", "alice-keys"}, []string{cluster, name})
-	require.Empty(t, removeUnsafeKeys(secretData{id: data}, n, LiveState{Network: live}))
+	require.Empty(t, removeUnsafeKeys(secretData{id: data}, n, roster.Ordinals{0}, LiveState{Network: live}))
 
 	live.Status.Roster[0].Cluster, live.Spec.Clusters.Generation = "b", 2
-	require.Contains(t, removeUnsafeKeys(secretData{id: data}, n, LiveState{Network: live})[id][0], "has moved to cluster b")
+	require.Contains(t, removeUnsafeKeys(secretData{id: data}, n, roster.Ordinals{0}, LiveState{Network: live})[id][0], "has moved to cluster b")
 	require.NotContains(t, data, genesis.ConsensusEntry)
 	require.NoError(t, keepClusterAssignments(n, live))
 	require.Equal(t, "b", roster.LayoutOf(n).SpecifiedCluster(0))

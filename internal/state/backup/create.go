@@ -7,6 +7,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/lock"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/version"
@@ -18,15 +19,18 @@ type Options struct {
 	// Recipients are public keys for the encryption tool age (age-encryption.org). If there are any, the backup
 	// includes the validators' Secrets, encrypted for them.
 	Recipients []string
-	Now        func() time.Time
+	// Layout is the network's layout, with the first ordinal of its StatefulSet.
+	Layout roster.Layout
+	Now    func() time.Time
 }
 
-// Create returns a backup of the network and its lock. It changes nothing, and does not acquire the lock. An
+// Create returns a backup of the network, and what the backup lacks. It changes nothing, and does not acquire the lock. An
 // operation that is in progress is backed up as running, and restored as failed.
-func Create(ctx context.Context, clients *kube.Clients, store *network.Store, networkLock *lock.Lock, options Options) (*Document, error) {
+func Create(ctx context.Context, clients *kube.Clients, store *network.Store, networkLock *lock.Lock, options Options) (*Document, Gaps, error) {
+	var gaps Gaps
 	object, n, err := store.GetUnstructured(ctx)
 	if err != nil {
-		return nil, err
+		return nil, gaps, err
 	}
 	document := &Document{
 		APIVersion: v1alpha1.GroupVersion.String(), Kind: Kind, CreatedAt: options.Now().UTC().Truncate(time.Second), CreatedBy: options.CreatedBy,
@@ -39,22 +43,27 @@ func Create(ctx context.Context, clients *kube.Clients, store *network.Store, ne
 	omitCredentials(document.Network.Status)
 	info, err := networkLock.Inspect(ctx)
 	if err != nil {
-		return nil, err
+		return nil, gaps, err
 	}
 	// Token is the lock's fencing token, a number that rises with each acquisition.
 	if info.Token > 0 {
 		document.Lock = &Lock{Token: info.Token, Previous: info.Previous}
 	}
-	if len(options.Recipients) == 0 {
-		return document, nil
+	if document.Genesis, gaps.Failures, err = readGenesis(ctx, clients, n, options.Layout); err != nil {
+		return nil, gaps, err
 	}
-	keySecrets, err := readSecrets(ctx, clients, n)
+	if len(options.Recipients) == 0 {
+		return document, gaps, nil
+	}
+	expected := expectedKeys(n, options.Layout, document.Genesis)
+	validators := options.Layout.PossibleValidators(n).Union(expected.consensus)
+	keySecrets, err := readSecrets(ctx, clients, n, validators)
 	if err != nil {
-		return nil, err
+		return nil, gaps, err
 	}
 	if document.Keys, err = encrypt(keySecrets, options.Recipients); err != nil {
-		return nil, err
+		return nil, gaps, err
 	}
-	document.Keys.Contents = contentsOf(n, keySecrets)
-	return document, nil
+	document.Keys.Held = inspectKeys(n, validators, expected, keySecrets, &gaps)
+	return document, gaps, nil
 }

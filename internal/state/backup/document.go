@@ -2,8 +2,8 @@
 //
 // A document contains keys only if the user specifies public keys to encrypt them for (the recipients). A document that
 // is truncated, edited or written by a newer version is rejected before anything changes. Restoring is idempotent, and
-// never recreates a private consensus key that is known to have moved or been replaced. A backup contains neither chain
-// data nor the objects that the manifests create.
+// never recreates a private consensus key that is known to have moved or been replaced. A backup has the genesis that
+// Rollcall has generated, but neither chain data nor the objects that the manifests create.
 package backup
 
 import (
@@ -45,6 +45,8 @@ type Document struct {
 	Lock *Lock `json:"lock,omitempty"`
 	// Keys are the validators' encrypted Secrets; absent unless the user specified recipients.
 	Keys *Keys `json:"keys,omitempty"`
+	// Genesis is absent unless Rollcall has generated the network's keys or its genesis.
+	Genesis *Genesis `json:"genesis,omitempty"`
 	// Digest is the hex SHA-256 of the canonical JSON of all other fields.
 	Digest string `json:"digest"`
 }
@@ -91,8 +93,25 @@ type Keys struct {
 	Recipients []string `json:"recipients"`
 	// Armored is the encrypted data of all Secrets, in age's ASCII format.
 	Armored string `json:"armored"`
-	// Contents is set by Create, and is not part of the document.
-	Contents Contents `json:"-"`
+	// Held lists the private keys in the encrypted data. Read it with Document.heldKeys.
+	Held []HeldKey `json:"held,omitempty"`
+}
+
+// KeyKind is the purpose of a private key.
+type KeyKind string
+
+// The kinds of keys.
+const (
+	ConsensusKey KeyKind = "consensus"
+	OperatorKey  KeyKind = "operator"
+)
+
+// HeldKey identifies a private key without revealing it.
+type HeldKey struct {
+	Validator string  `json:"validator"`
+	Kind      KeyKind `json:"kind"`
+	// Fingerprint is a consensus key's address, or a truncated SHA-256 of an operator key.
+	Fingerprint string `json:"fingerprint"`
 }
 
 // HighestToken returns the highest fencing token in the document. The token is a number that rises with each

@@ -29,33 +29,23 @@ import (
 // secretData holds the data of Secrets, by secretID.
 type secretData map[string]map[string][]byte
 
-// readSecrets reads the Secrets of the validators in status.roster, each from its Kubernetes cluster.
-func readSecrets(ctx context.Context, clients *kube.Clients, n *v1alpha1.ValidatorNetwork) (secretData, error) {
+// readSecrets reads the key Secrets that exist of some validators, each from its Kubernetes cluster.
+func readSecrets(ctx context.Context, clients *kube.Clients, n *v1alpha1.ValidatorNetwork, validators roster.Ordinals) (secretData, error) {
 	all, layout := secretData{}, roster.LayoutOf(n)
-	read := func(ordinal int, name string, optional bool) error {
-		id := secretID(n, ordinal, name)
-		switch data, err := readSecret(ctx, clients, id); {
-		case err == nil:
-			all[id] = data
-		case optional && apierrors.IsNotFound(err):
-		case layout.ToleratesUnreachableCluster(ordinal) && apierrors.ReasonForError(err) == metav1.StatusReasonUnknown:
-			// The cluster's API server did not answer. That is tolerated for a validator that has left the network.
-		default:
-			return fmt.Errorf("back up the keys: %w", err)
-		}
-		return nil
-	}
-	const required, mayBeMissing = false, true
-	for _, entry := range n.Status.Roster {
-		ordinal := int(entry.Ordinal)
-		if layout.PublicKey(ordinal) == nil { // otherwise the key is in no Secret
-			if err := read(ordinal, census.SecretName(n, ordinal), required); err != nil {
-				return nil, err
+	for _, ordinal := range validators {
+		for _, name := range census.KeySecretNames(n, ordinal) {
+			id := secretID(n, ordinal, name)
+			if all[id] != nil { // validators can share a Secret
+				continue
 			}
-		}
-		if name := census.OperatorSecretName(n, ordinal); name != "" {
-			if err := read(ordinal, name, mayBeMissing); err != nil { // the operator key may be kept outside the cluster
-				return nil, err
+			switch data, err := readSecret(ctx, clients, id); {
+			case err == nil:
+				all[id] = data
+			case apierrors.IsNotFound(err): // inspectKeys decides whether a key is missing
+			case layout.ToleratesUnreachableCluster(ordinal) && apierrors.ReasonForError(err) == metav1.StatusReasonUnknown:
+				// The cluster's API server did not answer. That is tolerated for a validator that is not in the network.
+			default:
+				return nil, fmt.Errorf("back up the keys of %s: %w", layout.DisplayName(ordinal), err)
 			}
 		}
 	}
@@ -145,7 +135,8 @@ func (d *Document) DecryptKeys(ctx context.Context, clients *kube.Clients, ident
 		return nil, err
 	}
 	n.Namespace = d.Source.Namespace // the pattern of a Secret's name can contain {namespace}
-	restorable := &RestorableSecrets{clients: clients, secrets: data, removedKeys: removeUnsafeKeys(data, n, live)}
+	validators := d.validatorsWithKeys(n)
+	restorable := &RestorableSecrets{clients: clients, secrets: data, removedKeys: removeUnsafeKeys(data, n, validators, live)}
 	clusters := memberClusterNames(n, live)
 	maps.DeleteFunc(data, func(id string, _ map[string][]byte) bool { // restore no keys to a cluster that has left the network
 		cluster, _ := splitID(id)
@@ -154,7 +145,7 @@ func (d *Document) DecryptKeys(ctx context.Context, clients *kube.Clients, ident
 	if err := restorable.compareWithCluster(ctx); err != nil {
 		return nil, err
 	}
-	return restorable, restorable.checkNoKeyCopyElsewhere(ctx, n, clusters)
+	return restorable, restorable.checkNoKeyCopyElsewhere(ctx, n, validators, clusters)
 }
 
 // compareWithCluster sets r.missing, and fails if an existing Secret differs from the backup.

@@ -44,15 +44,40 @@ func (p *Location) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// Write stores a document. A file is replaced atomically, and only its owner can read it. A ConfigMap that is
-// not a backup is never overwritten.
-func (p Location) Write(ctx context.Context, clients *kube.Clients, content []byte) error {
-	if name, ok := p.configMap(); ok {
-		return writeConfigMap(ctx, clients, name, content)
+// Write stores a document, and returns its size in bytes. A file is replaced atomically, and only its owner can read it.
+// Only an earlier backup is ever replaced, and only if the document has all of its keys.
+func (p Location) Write(ctx context.Context, clients *kube.Clients, document *Document, dryRun bool) (size int, _ error) {
+	content, err := document.Marshal()
+	if err != nil {
+		return 0, err
 	}
-	if p == "-" {
-		_, err := os.Stdout.Write(content)
-		return err
+	mayReplace := func(previous []byte) error { return document.checkReplaces(previous, p) }
+	switch name, isConfigMap := p.configMap(); {
+	case isConfigMap:
+		err = writeConfigMap(ctx, clients, name, content, mayReplace, dryRun)
+	case p != "-":
+		err = p.writeFile(ctx, content, mayReplace, dryRun)
+	case !dryRun:
+		_, err = os.Stdout.Write(content)
+	}
+	return len(content), err
+}
+
+func (p Location) writeFile(ctx context.Context, content []byte, mayReplace func([]byte) error, dryRun bool) error {
+	if info, err := os.Stat(string(p)); err == nil {
+		if !info.Mode().IsRegular() {
+			return fault.New(fault.Config, "write backup: %s is not a file", p).WithAdvice("specify a file name, or - for standard output")
+		}
+		previous, err := p.Read(ctx, nil)
+		if err == nil {
+			err = mayReplace(previous)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if dryRun {
+		return nil
 	}
 	tempFile, err := os.CreateTemp(filepath.Dir(string(p)), ".rollcall-backup-*")
 	if err != nil {
@@ -73,7 +98,7 @@ func (p Location) Write(ctx context.Context, clients *kube.Clients, content []by
 	return nil
 }
 
-func writeConfigMap(ctx context.Context, clients *kube.Clients, name string, content []byte) error {
+func writeConfigMap(ctx context.Context, clients *kube.Clients, name string, content []byte, mayReplace func([]byte) error, dryRun bool) error {
 	if len(content) > maxConfigMapBytes {
 		return fault.New(fault.Config, "write backup: the document has %d bytes, but a ConfigMap holds at most %d", len(content), maxConfigMapBytes).
 			WithAdvice("write the backup to a file or a PersistentVolume")
@@ -81,6 +106,10 @@ func writeConfigMap(ctx context.Context, clients *kube.Clients, name string, con
 	configMaps := clients.Kube.CoreV1().ConfigMaps(clients.Namespace)
 	configMap, err := configMaps.Get(ctx, name, metav1.GetOptions{})
 	verb := "get"
+	var dryRunOption []string
+	if dryRun {
+		dryRunOption = []string{metav1.DryRunAll}
+	}
 	switch {
 	case apierrors.IsNotFound(err):
 		configMap = &corev1.ConfigMap{
@@ -88,13 +117,16 @@ func writeConfigMap(ctx context.Context, clients *kube.Clients, name string, con
 			Data:       map[string]string{configMapKey: string(content)},
 		}
 		verb = "create"
-		_, err = configMaps.Create(ctx, configMap, metav1.CreateOptions{FieldManager: "rollcall"})
+		_, err = configMaps.Create(ctx, configMap, metav1.CreateOptions{FieldManager: "rollcall", DryRun: dryRunOption})
 	case err == nil && configMap.Labels[backupLabel] != "true":
 		return fault.New(fault.Config, "write backup: ConfigMap %s/%s exists and is not a backup", clients.Namespace, name).WithAdvice("choose another name")
 	case err == nil:
+		if err := mayReplace([]byte(configMap.Data[configMapKey])); err != nil {
+			return err
+		}
 		configMap.Data = map[string]string{configMapKey: string(content)}
 		verb = "update"
-		_, err = configMaps.Update(ctx, configMap, metav1.UpdateOptions{FieldManager: "rollcall"})
+		_, err = configMaps.Update(ctx, configMap, metav1.UpdateOptions{FieldManager: "rollcall", DryRun: dryRunOption})
 	}
 	if err != nil {
 		return fmt.Errorf("write backup: %w", kube.WrapAPIError(err, verb, "configmaps", clients.Namespace, name))

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // Release 149a465 wrote this backup on a cluster, in the middle of an upgrade.
@@ -22,6 +23,30 @@ func TestABackupOfRelease475c4f2dOpensWhole(t *testing.T) {
 	t.Parallel()
 	n := openStored(t, "testdata/backup-475c4f2d.yaml")
 	require.Equal(t, v1alpha1.TransitionRestart, n.Status.Roster[1].Transition.Kind)
+}
+
+// Release 8bb9c874 wrote this backup of the demo, with the keys of its five validators.
+func TestABackupOfRelease8bb9c874KeepsItsKeys(t *testing.T) {
+	t.Parallel()
+	const file = "testdata/backup-8bb9c874.yaml"
+	n := openStored(t, file)
+	raw, err := os.ReadFile(file)
+	require.NoError(t, err)
+	stored, err := Parse(raw, file)
+	require.NoError(t, err)
+	identity, err := os.ReadFile("testdata/backup-8bb9c874.identity")
+	require.NoError(t, err)
+	data, err := stored.Keys.decrypt(string(identity))
+	require.NoError(t, err)
+
+	validators, layout := stored.validatorsWithKeys(n), roster.LayoutOf(n)
+	var gaps Gaps
+	current := &Document{Keys: &Keys{Secrets: stored.Keys.Secrets, Held: inspectKeys(n, validators, expectedKeys(n, layout, nil), data, &gaps)}}
+	require.Empty(t, gaps)
+	require.Equal(t, []int{5, 5}, []int{current.Keys.Count(ConsensusKey), current.Keys.Count(OperatorKey)})
+	require.NoError(t, current.checkReplaces(raw, file))
+	current.Keys.Held = current.Keys.Held[1:]
+	require.ErrorContains(t, current.checkReplaces(raw, file), "only that backup has the consensus key of validator-0")
 }
 
 // openStored returns the network of a backup, and requires that the backup loses no field.

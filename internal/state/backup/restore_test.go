@@ -49,7 +49,7 @@ func TestAKeyThatMovedOrWasReplacedIsNotRestored(t *testing.T) {
 			n.Spec.Keys = v1alpha1.KeysSpec{Secret: "{pod}-keys", ConsensusEntry: genesis.ConsensusEntry, PublicEntry: "pub_validator_key.json"}
 			n.Status.Roster, live.Status.Roster = []entry{scene.backup}, []entry{scene.live}
 			secret := maps.Clone(data)
-			withheld := removeUnsafeKeys(secretData{"validator-0-keys": secret}, n, LiveState{Network: live, ReplacedAddresses: scene.replaced})
+			withheld := removeUnsafeKeys(secretData{"validator-0-keys": secret}, n, roster.Ordinals{0}, LiveState{Network: live, ReplacedAddresses: scene.replaced})
 			if scene.reason == "" {
 				require.Empty(t, withheld)
 				require.Equal(t, data, secret)

@@ -27,14 +27,13 @@ type LiveState struct {
 // removeUnsafeKeys removes from the backup's Secrets the private consensus keys that must no longer sign in this
 // network. If a key has moved to another signer and spec.keys.publicEntry is set, the public key is stored in its
 // place. backedUp is the network in the backup. The result describes the removed keys, by Secret.
-func removeUnsafeKeys(data secretData, backedUp *v1alpha1.ValidatorNetwork, live LiveState) map[string][]string {
+func removeUnsafeKeys(data secretData, backedUp *v1alpha1.ValidatorNetwork, validators roster.Ordinals, live LiveState) map[string][]string {
 	layout, removed := roster.LayoutOf(backedUp), map[string][]string{}
 	knownEntries := backedUp.Status.Roster
 	if live.Network != nil {
 		knownEntries = slices.Concat(live.Network.Status.Roster, knownEntries)
 	}
-	for _, validator := range backedUp.Status.Roster {
-		ordinal := int(validator.Ordinal)
+	for _, ordinal := range validators {
 		id, dataKey := keySecretID(backedUp, ordinal), layout.ConsensusKeyEntry(ordinal)
 		publicKey, err := keys.ParseConsensus(data[id][dataKey])
 		if err != nil { // no private key that a node could load

@@ -22,7 +22,7 @@ subjects:
   - kind: ServiceAccount
     name: rollcall
 ---
-# restore-state creates a ValidatorNetwork and Secrets, which the base Role does not permit, so it has its own
+# restore-state creates a ValidatorNetwork, Secrets and the genesis, which the base Role does not permit, so it has its own
 # service account.
 apiVersion: v1
 kind: ServiceAccount
@@ -39,7 +39,7 @@ metadata:
 rules:
   - apiGroups: [""]
     resources: [configmaps]
-    verbs: [get]
+    verbs: [get, create]
   - apiGroups: [""]
     resources: [secrets]
     verbs: [create]

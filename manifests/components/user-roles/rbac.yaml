@@ -9,6 +9,7 @@ rules:
   - {apiGroups: [apps], resources: [statefulsets, deployments, replicasets], verbs: [get, list]}
   - {apiGroups: [""], resources: [pods], verbs: [get, list, watch]}
   - {apiGroups: [""], resources: [pods/log], verbs: [get]}
+  - {apiGroups: [""], resources: [configmaps], resourceNames: [chain-genesis], verbs: [get]}
   - {apiGroups: [events.k8s.io], resources: [events], verbs: [list]}
   - {apiGroups: [argoproj.io], resources: [workflows], verbs: [get, list, watch]}
   - {apiGroups: [batch], resources: [jobs], verbs: [get]}

@@ -7,7 +7,7 @@ automountServiceAccountToken: true
 enableServiceLinks: false
 terminationGracePeriodSeconds: 30
 securityContext:
-[[include "podSecurity" false 2]]
+[[include "podSecurity" .Writes 2]]
 containers:
   - name: [[.Container]]
     image: [[.Image]]

@@ -118,7 +118,7 @@ func (p *Plan) storedKeys(ctx context.Context, ordinal int) (data map[string][]b
 		// then forbids spec.workload.nodes, where another Secret would be specified.
 		return nil, fault.New(fault.Config,
 			"Secret %s exists without the keys of %s, and Rollcall never changes a Secret", secret.Name, displayName).
-			WithAdvice("add the entry %s yourself, or delete the Secret if nothing uses it", p.layout.ConsensusKeyEntry(ordinal))
+			WithAdvice("add the entry %s yourself, or choose another name", p.layout.ConsensusKeyEntry(ordinal))
 	default: // the other validators share that Secret, so give the candidate its own Secret
 		p.useSecret(name, ownSecret)
 		return p.storedKeys(ctx, ordinal)

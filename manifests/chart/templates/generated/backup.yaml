@@ -70,6 +70,7 @@ rules:
   - configmaps
   verbs:
   - get
+  - create
 - apiGroups:
   - ""
   resources:

@@ -43,6 +43,14 @@ rules:
   verbs:
   - get
 - apiGroups:
+  - ""
+  resourceNames:
+  - chain-genesis
+  resources:
+  - configmaps
+  verbs:
+  - get
+- apiGroups:
   - events.k8s.io
   resources:
   - events
