@@ -166,8 +166,8 @@ type SafetySpec struct {
 	// Unjail allows a scale-up and reconcile (Rollcall's automatic repair) to unjail a validator of this network.
 	// +optional
 	Unjail bool `json:"unjail,omitempty"`
-	// ProtectDelegations makes the removal of a validator require --abandon-delegations. Reconcile
-	// then never removes a validator.
+	// ProtectDelegations makes the removal of every validator require --abandon-delegations, and not only of a validator
+	// with delegations of other accounts. Reconcile then never removes a validator.
 	// +optional
 	ProtectDelegations bool `json:"protectDelegations,omitempty"`
 	// Survive is the kind of failure domain whose loss the chain must tolerate: any one Kubernetes node, zone or member
@@ -217,7 +217,7 @@ const (
 	// DriftAdopt accepts a manual change of the StatefulSet: added pods are staked, and removed pods
 	// are unstaked.
 	DriftAdopt DriftPolicy = "adopt"
-	// DriftRestore reverts a manual change, so that the desired state applies again.
+	// DriftRestore reverts a manual change of the StatefulSet or of a stake, so that the desired state applies again.
 	DriftRestore DriftPolicy = "restore"
 	// DriftReport reports drift without repairing it.
 	DriftReport DriftPolicy = "report"
@@ -230,6 +230,10 @@ type DriftSpec struct {
 	// StatefulSet's replicas, restore reverts it, and report only reports drift.
 	// +kubebuilder:default=adopt
 	Policy DriftPolicy `json:"policy,omitempty"`
+	// RestoreStakes makes the policy adopt undo a stake or an unstake that was made outside Rollcall, as restore does.
+	// Otherwise reconcile only reports such a change.
+	// +optional
+	RestoreStakes bool `json:"restoreStakes,omitempty"`
 	// Roll makes reconcile roll out a changed pod template, one validator at a time, and verify that
 	// each resumes signing. The rollout is deferred while the chain plans or votes on an upgrade.
 	// It has no effect under the policy report, or if templates is set.
@@ -256,6 +260,11 @@ const (
 // the field Roll decides, unless the policy only reports differences.
 func (d DriftSpec) Rolls() bool {
 	return d.Templates == TemplatesRoll || d.Templates == "" && d.Roll && d.Policy != DriftReport
+}
+
+// RestoresStakes reports whether Rollcall undoes a stake or an unstake that was made outside it.
+func (d DriftSpec) RestoresStakes() bool {
+	return d.Policy == DriftRestore || d.RestoreStakes && d.Policy != DriftReport
 }
 
 // ClustersSpec lists the Kubernetes clusters that a network spans, called member clusters. Each stores a copy of the
@@ -401,6 +410,9 @@ type RosterEntry struct {
 	// State of the validator on the chain.
 	// +optional
 	State BondState `json:"state,omitempty"`
+	// ChangeRequested is true from a plan that stakes or unstakes the validator until the chain shows that change.
+	// +optional
+	ChangeRequested bool `json:"changeRequested,omitempty"`
 	// Signing is true if the validator signed the most recently checked commits.
 	// +optional
 	Signing bool `json:"signing,omitempty"`

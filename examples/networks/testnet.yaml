@@ -22,7 +22,7 @@ spec:
     maxValidators: 10
     unjail: true
   drift:
-    # Reverts a manual change of the StatefulSet's replicas.
+    # Reverts a manual change of the StatefulSet's replicas, and a stake or an unstake with the chain's CLI.
     policy: restore
     # Deploys a changed pod template to one validator at a time.
     templates: roll

@@ -78,6 +78,11 @@ type Validator struct {
 	// KeyMismatch is empty if the validator's Secret holds the right key; see v1alpha1.RosterEntry.KeyMismatch. It is
 	// copied from the roster, and RefreshKeyMismatches updates it.
 	KeyMismatch string
+	// IsChangedManually is true if the validator was staked or unstaked outside Rollcall; see the function of that name.
+	IsChangedManually bool
+	// Delegated is the stake that other accounts have delegated to the validator, with its denomination. It is empty if
+	// there is none. Only ReadDelegations sets it.
+	Delegated string
 }
 
 // Power returns the validator's voting power; 0 outside the consensus set.
@@ -153,6 +158,7 @@ func (c *Census) IsFresh() bool { return c != nil && time.Since(c.TakenAt) < max
 // CurrentValidatorCount returns the number of validators that the network has now, without those that a user has
 // retired. If the validators share one StatefulSet, the number follows from its replicas. If each validator has its own
 // workload, a running node may be an unstaked spare, so the function counts only the validators that have a stake.
+// A stake or an unstake that was made outside Rollcall changes neither number.
 func (c *Census) CurrentValidatorCount() (count int) {
 	if c.NodeStates.SharedStatefulSet != nil {
 		return c.NodeStates.Layout.ValidatorCountForReplicas(workload.Replicas(c.NodeStates.SharedStatefulSet))
@@ -164,6 +170,9 @@ func (c *Census) CurrentValidatorCount() (count int) {
 		movedButStillHosted := validator.HasMovedKey() &&
 			(c.NodeStates.ByOrdinal[validator.Ordinal].ExpectsPod || !layout.HasMembers() || layout.Members().Has(validator.Ordinal))
 		isCounted := validator.SetEntry != nil || validator.IsStaked() || movedButStillHosted
+		if validator.IsChangedManually {
+			isCounted = layout.Members().Has(validator.Ordinal)
+		}
 		if isCounted && !layout.IsRetired(validator.Ordinal) {
 			count++
 		}
@@ -417,6 +426,7 @@ func (col *Collector) readStakingRecords(ctx context.Context, census *Census) er
 		}
 		return record, err
 	})
+	layout := roster.LayoutOf(col.Network)
 	for i := range census.Validators {
 		if validator := &census.Validators[i]; !validator.HasMovedKey() {
 			validator.StakingRecord = records[validator.Ordinal]
@@ -425,6 +435,7 @@ func (col *Collector) readStakingRecords(ctx context.Context, census *Census) er
 			}
 			validator.dropUnrelatedStakingRecord(col.Network)
 			census.adoptRotatedKey(validator)
+			validator.IsChangedManually = IsChangedManually(col.Network, layout, validator.Ordinal, validator.StakingRecord)
 		}
 	}
 	col.markExcluded(ctx, census)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 )
 
@@ -27,7 +28,7 @@ func TestABondedValidatorOutsideTheConsensusSetIsExplained(t *testing.T) {
 	t.Parallel()
 	for address, want := range map[string]chain.Status{"excluded": chain.Waiting, "entering": chain.Bonded, "unknown": chain.Bonded} {
 		c := &Census{Validators: []Validator{{Identity: chain.Identity{Address: address}}}}
-		require.NoError(t, (&Collector{Adapter: fakeCapped{}}).readStakingRecords(t.Context(), c))
+		require.NoError(t, (&Collector{Adapter: fakeCapped{}, Network: &v1alpha1.ValidatorNetwork{}}).readStakingRecords(t.Context(), c))
 		require.Equal(t, want, c.Get(0).StakingRecord.Status, address)
 		if want == chain.Waiting {
 			require.Contains(t, c.Health(*c.Get(0)).Message, "fewer places")

@@ -86,7 +86,7 @@ var (
 	}
 	abandonDelegationsParam = Parameter{
 		Name: ParamAbandonDelegations, Kind: Boolean, Default: "false",
-		Description: "Remove validators even if spec.safety.protectDelegations protects them; their delegators stop earning rewards.",
+		Description: "Remove validators even if other accounts have delegated to them; those delegations stop earning rewards.",
 	}
 )
 

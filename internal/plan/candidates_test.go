@@ -40,13 +40,18 @@ func TestWhichValidatorsNeedATransactionOrAWait(t *testing.T) {
 	}
 }
 
-func TestOnlyAConfirmedRunRemovesAValidatorWithProtectedDelegations(t *testing.T) {
+func TestARemovalNeedsAConfirmationIfOthersHaveDelegated(t *testing.T) {
 	t.Parallel()
 	protected, c := network(func(s *v1alpha1.SafetySpec) { s.ProtectDelegations = true }), running(4).Census
-	require.ErrorContains(t, plan.CheckDelegationsProtected(protected, c, first(t, 3), false), "prevents the removal of validator-3")
-	require.NoError(t, plan.CheckDelegationsProtected(protected, c, first(t, 3), true))
-	require.NoError(t, plan.CheckDelegationsProtected(protected, c, first(t, 4), false))
-	require.NoError(t, plan.CheckDelegationsProtected(network(), c, first(t, 3), false))
+	require.NoError(t, plan.CheckDelegationsProtected(network(), c, first(t, 3)))
+	require.ErrorContains(t, plan.CheckDelegationsProtected(protected, c, first(t, 3)), "spec.safety.protectDelegations is set")
+	require.NoError(t, plan.CheckDelegationsProtected(protected, c, first(t, 4)))
+
+	c.Get(3).Delegated = "20stake"
+	require.ErrorContains(t, plan.CheckDelegationsProtected(network(), c, first(t, 3)), "other accounts have delegated 20stake to validator-3")
+	require.NoError(t, plan.CheckDelegationsProtected(network(), c, first(t, 4)))
+	c.Get(3).StakingRecord.Status = chain.Tombstoned
+	require.NoError(t, plan.CheckDelegationsProtected(protected, c, first(t, 3)))
 }
 
 func TestAScaleUpUnjailsOnlyWithTheSetting(t *testing.T) {

@@ -1,8 +1,6 @@
 package plan
 
 import (
-	"slices"
-
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
@@ -19,29 +17,29 @@ type Delegation struct {
 	Amount    string `json:"amount"` // with its denomination
 }
 
-// LeavingWithDelegators returns the validators that must be removed to reach the desired validators, and whose removal
-// affects delegators. It omits tombstoned validators, whose delegators have already stopped earning rewards.
-func LeavingWithDelegators(observed *census.Census, desired roster.Ordinals) []census.Validator {
-	return slices.DeleteFunc(LeavingValidators(observed, desired), func(validator census.Validator) bool {
-		return validator.StakingRecord.Status == chain.Tombstoned
-	})
-}
-
-// CheckDelegationsProtected returns an error if spec.safety.protectDelegations is set, and scaling to the desired
-// validators would remove a validator. If confirmed is true, the user has accepted that, and the result is nil.
-func CheckDelegationsProtected(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, desired roster.Ordinals, confirmed bool) error {
-	if !vnet.Spec.Safety.ProtectDelegations || confirmed || guardswitch.DisabledByTest("protect-delegations") {
-		return nil
-	}
-	var displayNames []string
-	for _, validator := range LeavingWithDelegators(observed, desired) {
+// CheckDelegationsProtected returns an error if scaling to the desired validators needs the user's confirmation, because
+// it removes a validator with delegations of other accounts. With spec.safety.protectDelegations, every validator counts
+// as such. The caller must have read the delegations of the leaving validators.
+func CheckDelegationsProtected(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, desired roster.Ordinals) error {
+	var displayNames, amounts []string
+	for _, validator := range LeavingValidators(observed, desired) {
+		// The delegators of a tombstoned validator have already stopped earning rewards.
+		if validator.StakingRecord.Status == chain.Tombstoned || validator.Delegated == "" && !vnet.Spec.Safety.ProtectDelegations {
+			continue
+		}
 		displayNames = append(displayNames, observed.DisplayName(validator.Ordinal))
+		if validator.Delegated != "" {
+			amounts = append(amounts, validator.Delegated+" to "+observed.NodeStates.Layout.Name(validator.Ordinal))
+		}
 	}
-	if displayNames == nil {
+	if displayNames == nil || guardswitch.DisabledByTest("protect-delegations") {
 		return nil
 	}
-	return fault.New(fault.Refused, "spec.safety.protectDelegations prevents the removal of %s", fault.JoinNames(displayNames)).
-		Because("delegations stay with a removed validator, and earn no rewards").
+	cause := "spec.safety.protectDelegations is set"
+	if amounts != nil {
+		cause = "other accounts have delegated " + fault.JoinNames(amounts) + ", which would stop earning rewards"
+	}
+	return fault.New(fault.Refused, "the removal of %s needs a confirmation", fault.JoinNames(displayNames)).Because("%s", cause).
 		WithAdvice("notify the delegators, then %s (in a workflow: -p abandonDelegations=true)",
 			remedy.SetParameterTask(operation.ParamAbandonDelegations, "run the command again with --abandon-delegations"))
 }

@@ -103,15 +103,20 @@ func (p *Plan) Empty() bool {
 }
 
 // JoiningValidators returns the desired validators that are not in the consensus set. It omits those that are already
-// bonded and about to enter it, and those whose key has moved to another ValidatorNetwork.
+// bonded and about to enter it, those whose key has moved to another ValidatorNetwork, and those that were unstaked
+// outside Rollcall.
 func JoiningValidators(observed *census.Census, desired roster.Ordinals) (joining []census.Validator) {
 	for _, validator := range observed.Validators {
-		if desired.Has(validator.Ordinal) && validator.SetEntry == nil &&
-			validator.StakingRecord.Status != chain.Bonded && !validator.HasMovedKey() {
+		unstakedManually := validator.IsChangedManually && !validator.IsStaked()
+		if desired.Has(validator.Ordinal) && needsTxToJoin(validator) && !unstakedManually {
 			joining = append(joining, validator)
 		}
 	}
 	return joining
+}
+
+func needsTxToJoin(validator census.Validator) bool {
+	return validator.SetEntry == nil && validator.StakingRecord.Status != chain.Bonded && !validator.HasMovedKey()
 }
 
 // JoinPower returns the voting power with which a validator will join. stake is the power of a new stake, which is
@@ -126,14 +131,14 @@ func JoinPower(validator census.Validator, stake int64) int64 {
 	return validator.StakingRecord.Power
 }
 
-// LeavingValidators returns the validators that are not desired and still have a stake. If the chain's active set is
-// full, some of them may be waiting for a place in it, and those come first. If an active validator were unstaked
-// first, a waiting validator would take its place, although it is about to be removed too.
+// LeavingValidators returns the validators that are not desired and still have a stake, unless they were staked outside
+// Rollcall. If the chain's active set is full, some of them may be waiting for a place in it, and those come first. If
+// an active validator were unstaked first, a waiting validator would take its place, although it is about to be removed too.
 func LeavingValidators(observed *census.Census, desired roster.Ordinals) []census.Validator {
 	var waiting, others []census.Validator
 	for _, validator := range observed.Validators {
 		switch {
-		case desired.Has(validator.Ordinal) || !validator.IsStaked():
+		case desired.Has(validator.Ordinal) || !validator.IsStaked() || validator.IsChangedManually:
 		case validator.StakingRecord.Status == chain.Waiting:
 			waiting = append(waiting, validator)
 		default:
@@ -199,7 +204,7 @@ func HasUnstakedReplacement(observed *census.Census, desired roster.Ordinals) bo
 	layout, members := observed.NodeStates.Layout, observed.NodeStates.Layout.Members()
 	isRemovedWithStake := func(validator census.Validator) bool {
 		removed := layout.IsRetired(validator.Ordinal) || layout.HasMembers() && !members.Has(validator.Ordinal)
-		return (validator.SetEntry != nil || validator.IsStaked()) && removed
+		return (validator.SetEntry != nil || validator.IsStaked()) && removed && !validator.IsChangedManually
 	}
 	// A successor does not count if it is jailed, or waits for a place in the full set. It already has its stake, and a
 	// scale-up may be unable to bring it into the set.

@@ -38,7 +38,10 @@ func CheckResend(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, kind 
 			after.Total += cmp.Or(validator.StakingRecord.Power, stakePower)
 		}
 	}
-	for _, validator := range JoiningValidators(observed, batch) {
+	for _, validator := range observed.Validators {
+		if !batch.Has(validator.Ordinal) || !needsTxToJoin(validator) {
+			continue
+		}
 		if synced, reason := observed.IsSynced(&validator); !synced {
 			return fault.New(fault.Refused, "the node of %s %s, so the validator would not sign", observed.DisplayName(validator.Ordinal), reason).
 				WithAdvice("find the cause with: %s", remedy.Status())

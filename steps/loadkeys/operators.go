@@ -81,7 +81,9 @@ func sendsTransaction(s *step.Session, ordinal int, status chain.Status) bool {
 	leaves := !s.DesiredValidators.Has(ordinal) && status.IsEligible()
 	switch op := operation.Get(s.Common.Operation); {
 	case op.Stakes || op.Unstakes:
-		return (op.Stakes && joins) || (op.Unstakes && leaves)
+		// Only the plan decides whether the run undoes a manual change, and it then checks the key.
+		isManual := census.IsChangedManually(s.Network, s.Layout, ordinal, chain.StakingRecord{Status: status})
+		return (op.Stakes && joins || op.Unstakes && leaves) && !isManual
 	case op.RegistersKey:
 		return namedByUser && status.IsEligible()
 	// An operation that restarts the pod and then unjails, such as a resync, is useful even without the unjail. It must

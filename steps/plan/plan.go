@@ -40,7 +40,7 @@ type Config struct {
 	To           string                 `desc:"for a handover: the member cluster to which the validator moves"`
 	Floor        int                    `desc:"for a handover to this network: the minimum signing height that the source network printed; if unset, the node runs without the key"`
 
-	AbandonDelegations bool `split_words:"true" desc:"confirms a removal in a network with spec.safety.protectDelegations"`
+	AbandonDelegations bool `split_words:"true" desc:"confirms the removal of validators with delegations of other accounts"`
 }
 
 func (c Config) planningOptions() planning.Options {

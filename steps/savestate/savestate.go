@@ -6,7 +6,7 @@
 //
 // The step fails an operation that a user started if the network does not end up with the requested validator count.
 // That can happen after an interrupted operation: a scale-up never unstakes a surplus validator, and a scale-down never
-// stakes a desired validator that lacks a stake.
+// stakes a desired validator that lacks a stake. It also happens after a stake or an unstake outside Rollcall.
 package savestate
 
 import (
@@ -37,7 +37,7 @@ func save(ctx context.Context, s *step.Session, _ Config) (step.Result, error) {
 	if err != nil {
 		return step.Result{}, err
 	}
-	if err := cmp.Or(checkNoSurplus(s, observed), checkNoShortfall(s, observed)); err != nil {
+	if err := cmp.Or(checkNoSurplus(s, observed), checkNoShortfall(s, observed), checkNoManualChange(s, observed)); err != nil {
 		return step.Result{}, err
 	}
 	var msg string
@@ -105,4 +105,12 @@ func checkNoShortfall(s *step.Session, observed *census.Census) error {
 	}
 	return fault.New(fault.Refused, "the surplus validators are removed, but a scale-down does not stake the desired ones: %s", fault.JoinNames(unstaked)).
 		WithAdvice("%s to stake them, or run: %s", remedy.Wait.WithText("wait for reconcile"), remedy.Scale(len(s.DesiredValidators)))
+}
+
+// checkNoManualChange returns an error if a user's scale has missed its count, because a stake was changed outside Rollcall.
+func checkNoManualChange(s *step.Session, observed *census.Census) error {
+	if !operation.Get(s.Common.Operation).HasCountAsGoal() || s.Common.Repair {
+		return nil
+	}
+	return plan.RequireNoManualChange(s.Network, observed, s.DesiredValidators)
 }

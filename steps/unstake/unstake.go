@@ -5,9 +5,9 @@
 // validators keep a quorum, even if as many of them fail as the network is configured to tolerate. If the active set is
 // full, validators that were waiting outside it take the free places; the step assumes that they will not sign.
 //
-// A validator without a stake gets no transaction. With spec.safety.protectDelegations, the user must confirm the
-// removal. With spec.keys.offline, the step handles one validator at a time, and exits with code 8 when it has prepared
-// a transaction for the user to sign.
+// A validator without a stake gets no transaction. The user must confirm the removal of a validator with delegations of
+// other accounts. With spec.keys.offline, the step handles one validator at a time, and exits with code 8 when it has
+// prepared a transaction for the user to sign.
 //
 // The step does not stop pods. It does not verify the last batch; the verify-consensus step does.
 package unstake
@@ -34,7 +34,7 @@ import (
 // Config holds the step's settings, which are read from environment variables.
 type Config struct {
 	step.Common
-	AbandonDelegations bool           `split_words:"true" desc:"confirms a removal in a network with spec.safety.protectDelegations"`
+	AbandonDelegations bool           `split_words:"true" desc:"confirms the removal of validators with delegations of other accounts"`
 	LeaveTimeout       step.WaitLimit `split_words:"true" default:"20 blocks, at least 2m" desc:"how long to wait for an unstaked batch to leave the consensus set"`
 	SettleTimeout      step.WaitLimit `split_words:"true" default:"5 blocks, at least 30s" desc:"how long to wait for enough signing voting power before refusing to unstake"`
 }
@@ -46,12 +46,18 @@ func unstake(ctx context.Context, s *step.Session, cfg Config) (step.Result, err
 	withdrawalHeights := map[int]int64{}
 	var observedHeight int64
 	pickNext := func(observed *census.Census) (staking.BatchChoice, error) {
-		if err := plan.CheckDelegationsProtected(s.Network, observed, s.DesiredValidators, cfg.AbandonDelegations); err != nil {
-			return staking.BatchChoice{}, err
+		leaving := plan.LeavingValidators(observed, s.DesiredValidators)
+		if !cfg.AbandonDelegations { // an account may have delegated since the plan
+			if err := s.ReadDelegations(ctx, observed, leaving); err != nil {
+				return staking.BatchChoice{}, err
+			}
+			if err := plan.CheckDelegationsProtected(s.Network, observed, s.DesiredValidators); err != nil {
+				return staking.BatchChoice{}, err
+			}
 		}
 		// If the active set is full, find out which staked validators outside the set would take the places that become
 		// free.
-		if err := s.ReadWaitingValidators(ctx, observed, plan.LeavingValidators(observed, s.DesiredValidators)); err != nil {
+		if err := s.ReadWaitingValidators(ctx, observed, leaving); err != nil {
 			return staking.BatchChoice{}, err
 		}
 		observedHeight = observed.Height
@@ -140,6 +146,6 @@ func pickBatch(
 func recordUnstaking(entry *v1alpha1.RosterEntry, receipt chain.Receipt) {
 	entry.State = v1alpha1.BondState(chain.Unstaking)
 	if receipt.Sent {
-		entry.Tx, entry.LeftHeight = receipt.Hash, receipt.Effective
+		entry.Tx, entry.LeftHeight, entry.ChangeRequested = receipt.Hash, receipt.Effective, false
 	}
 }

@@ -113,6 +113,16 @@ func (v *verification) describeMissingShare(observed *census.Census, validator c
 	return ""
 }
 
+// isLeftAlone reports whether the run has nothing to prove about a validator: its key has moved to another
+// ValidatorNetwork, it is a surplus validator during a scale-up, or its stake was changed outside Rollcall.
+func (v *verification) isLeftAlone(validator census.Validator) bool {
+	s := v.session
+	leavesLater := operation.Get(s.EffectiveOperation()).OnlyStakes() && !s.DesiredValidators.Has(validator.Ordinal) && validator.IsStaked()
+	entry := network.RosterEntryOf(s.Network, validator.Ordinal)
+	hasUnprovenTx := entry != nil && entry.Tx != ""
+	return validator.HasMovedKey() || leavesLater || validator.IsChangedManually && s.LockHold != nil && !hasUnprovenTx
+}
+
 // checkValidators returns a description of what each validator still has to do, and the minimum number of blocks that
 // this takes.
 func (v *verification) checkValidators(observed *census.Census) (waiting []string, blocksLeft int, failure error) {
@@ -120,10 +130,7 @@ func (v *verification) checkValidators(observed *census.Census) (waiting []strin
 	v.toleratedNonSigners, v.unverified = nil, nil
 	for _, validator := range observed.Validators {
 		ordinal := validator.Ordinal
-		// Skip a validator whose key has moved to another ValidatorNetwork, and a surplus validator that a scale-up
-		// does not unstake.
-		leavesLater := op.OnlyStakes() && !desired.Has(ordinal) && validator.IsStaked()
-		if validator.HasMovedKey() || leavesLater {
+		if v.isLeftAlone(validator) {
 			continue
 		}
 		notSigning := validator.SetEntry == nil || (validator.SignedCommits == 0 && !observed.CountsAsLive(validator.Identity.Address))

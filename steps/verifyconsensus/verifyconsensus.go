@@ -61,7 +61,9 @@ func verify(ctx context.Context, s *step.Session, cfg Config) (step.Result, erro
 	if s.LockHold == nil { // a user runs the step without the lock; kubectl rollcall verify -o json reads this log entry
 		s.Log.Info("verification report", "verification", reportOf(observed))
 	}
-	managedCount := len(desired.Without(census.ValidatorsWithMovedKey(s.Network))) // a moved key now signs in another ValidatorNetwork
+	managedCount := len(slices.DeleteFunc(slices.Clone(observed.Validators), func(validator census.Validator) bool {
+		return !desired.Has(validator.Ordinal) || state.isLeftAlone(validator)
+	}))
 	msg := fmt.Sprintf("verified at height %d: %s signed %s; %s",
 		observed.Height, plan.CountNoun(managedCount-len(notSigning), "validator"), observed.DescribeStreak(requiredStreak), observed.Power)
 	if state.acceptedOnIdleChain {

@@ -28,6 +28,7 @@ const (
 	secondCopy     cause = "the user has kept a second copy of the key"
 	releasedKey    cause = "the source network has stopped the validator"
 	removedPod     cause = "the user has scaled the pod away"
+	stakedNoPod    cause = "a person has staked a validator that has no pod"
 	exposedPod     cause = "OnDelete has given the user's broken template to a lost pod"
 	keptTemplate   cause = "the user has deployed a broken template without a rollback"
 	newValidator   cause = "a validator has joined with the user's untried template"

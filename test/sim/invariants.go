@@ -83,6 +83,7 @@ func (w *world) checkReleased(v *validator, key string) {
 // checkTransaction checks a transaction that changes the records from before to after.
 func (w *world) checkTransaction(tx chainmodel.Tx, before, after []chainmodel.Validator) {
 	v := w.operatedBy(tx.Operator)
+	w.checkManualStakeKept(tx, v)
 	if tx.Message == chainmodel.Stake && !w.AllowsStake(v.name) || tx.Message == chainmodel.Unstake && !w.AllowsUnstake(v.name) || v.elsewhere != nil {
 		w.violate(OnRequest, "Rollcall sends %s for %s, which the user has not asked for", tx.Message, v.name)
 	}

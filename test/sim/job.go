@@ -383,7 +383,8 @@ func (p *process) adapter(n *v1alpha1.ValidatorNetwork, endpoints []chain.Endpoi
 		return p.query(ctx, e, q)
 	}
 	return &chainmodel.Adapter{
-		ID: n.Spec.Chain.ChainID, Nodes: endpoints, Followers: census.FollowerEndpoints(n), Transport: transport, Poll: 510 * time.Millisecond, BlindPlans: p.w.BlindPlans,
+		Delegations: func(operator string) string { return p.w.operatedBy(operator).delegations },
+		ID:          n.Spec.Chain.ChainID, Nodes: endpoints, Followers: census.FollowerEndpoints(n), Transport: transport, Poll: 510 * time.Millisecond, BlindPlans: p.w.BlindPlans,
 	}, nil
 }
 

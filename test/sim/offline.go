@@ -141,7 +141,7 @@ func (w *world) followHint(j *job) {
 // its validator's node is able to sign, as far as Rollcall can know.
 func (w *world) checkOperatorTransaction(tx chainmodel.Tx, v *validator, up bool) {
 	switch {
-	case tx.Message == chainmodel.Unstake && w.Protected && !w.confirmed:
+	case tx.Message == chainmodel.Unstake && (w.Protected || v.delegations != "") && !w.confirmed:
 		w.violate(OnRequest, "Rollcall unstakes %s without --abandon-delegations", v.name)
 	case tx.Message == chainmodel.Unjail && w.writer.common.Operation == operation.Unjail && !up:
 		w.violate(NoJail, "Rollcall unjails %s, whose node cannot sign", v.name)

@@ -354,6 +354,7 @@ func (w *world) command(a history.Action, v *validator) *job {
 	default:
 		w.rollCommand(j, a)
 	}
+	w.noteRequestToUndo(j)
 	return w.startCommand(j)
 }
 
@@ -466,6 +467,7 @@ func (w *world) readRoster() {
 			w.noteArrival(v)
 		}
 		w.startRotatedSigner(v)
+		w.noteConfirmation(v)
 		v.paused = v.paused && w.entry(v).Transition != nil
 		if !v.handover || v.signerKey != "" || v.elsewhere != nil {
 			continue

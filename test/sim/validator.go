@@ -47,6 +47,10 @@ type validator struct {
 	stopping     string   // the last pod that Rollcall or a ReplicaSet has deleted
 	// paused is true during a restart for which the user has accepted a pause.
 	paused bool
+	// manualTx is the stake or unstake that a person has sent, until a request of the user confirms or undoes it.
+	manualTx chainmodel.Message
+	// delegations is what other accounts have delegated to it.
+	delegations string
 
 	handover  bool             // the user has asked for one
 	signerKey string           // of the remote signer, once the user has started it

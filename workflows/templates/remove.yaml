@@ -39,7 +39,7 @@ spec:
       - name: abandonDelegations
         value: "false"
         enum: ["false", "true"]
-        description: "Remove validators even if spec.safety.protectDelegations protects them; their delegators stop earning rewards."
+        description: "Remove validators even if other accounts have delegated to them; those delegations stop earning rewards."
       - name: signedTx
         value: ""
         description: "Transaction that was signed offline (see spec.keys.offline), as the validator's name, a colon, and the transaction's JSON in base64."

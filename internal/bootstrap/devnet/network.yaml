@@ -52,7 +52,7 @@ spec:
     # Each entry can also have identity, website, securityContact and details.
     validators: !existing <profiles>
   safety: {minValidators: <minValidators>, maxValidators: <accounts>, faultBudget: <faultBudget>, protectDelegations: !existing true}
-  drift: !existing {policy: report}
+  drift: {policy: !existing report, restoreStakes: !new true}
 ---
 # DNS names for the pods. Nodes use them to find their peers before any pod is ready.
 apiVersion: v1

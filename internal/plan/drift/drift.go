@@ -184,7 +184,12 @@ func (f *finder) add(kind Kind, subject, observation string, action remedy.Advic
 
 // addForUser adds a difference that only a user can fix, with the advice from a health finding.
 func (f *finder) addForUser(kind Kind, subject, observation string, finding census.Finding) {
-	f.Differences = append(f.Differences, Difference{kind, subject, observation, remedy.New("not repaired: %s", finding.FullAdvice()), finding.FullAdvice()})
+	f.addWithAdvice(kind, subject, observation, finding.FullAdvice())
+}
+
+// addWithAdvice adds a difference that only a user can fix.
+func (f *finder) addWithAdvice(kind Kind, subject, observation string, advice remedy.Advice) {
+	f.Differences = append(f.Differences, Difference{kind, subject, observation, remedy.New("not repaired: %s", advice), advice})
 }
 
 // actionByPolicy returns the action to report for a difference. It returns the given action, unless spec.drift.policy
@@ -270,8 +275,19 @@ func repairToFinish(op *v1alpha1.Operation) *Repair {
 	return &Repair{Operation: op.Type, DesiredCount: int(op.Validators), IsResumption: true}
 }
 
-// selectRepair selects the repair. Staking comes before unstaking, because more voting power makes the later changes
-// safer.
+// scalingRepair returns the scale-up or scale-down that leads to the desired validators. Staking comes before unstaking,
+// because more voting power makes the later changes safer.
+func (f *finder) scalingRepair() *Repair {
+	running := f.observed.CurrentValidatorCount()
+	onlyRemovals := len(f.toRemove) > 0 && len(f.toAdd) == 0
+	surplus := running > f.TargetCount || running == f.TargetCount && onlyRemovals
+	if surplus && !plan.HasUnstakedReplacement(f.observed, f.desired) {
+		return &Repair{Operation: operation.ScaleDown, DesiredCount: f.TargetCount, Changes: len(f.toRemove)}
+	}
+	return &Repair{Operation: operation.ScaleUp, DesiredCount: f.TargetCount, Changes: len(f.toAdd)}
+}
+
+// selectRepair selects the repair, or the reason why there is none.
 func (f *finder) selectRepair() {
 	if !f.repairNeeded && len(f.toAdd) == 0 && len(f.toRemove) == 0 {
 		return
@@ -286,13 +302,7 @@ func (f *finder) selectRepair() {
 		f.registerAndCheckDeferred(f.Repair) // called only to record the repair as needed; a dead run is always taken over
 		return
 	}
-	repair := &Repair{Operation: operation.ScaleUp, DesiredCount: f.TargetCount, Changes: len(f.toAdd)}
-	running := f.observed.CurrentValidatorCount()
-	onlyRemovals := len(f.toRemove) > 0 && len(f.toAdd) == 0
-	surplus := running > f.TargetCount || running == f.TargetCount && onlyRemovals
-	if surplus && !plan.HasUnstakedReplacement(f.observed, f.desired) {
-		repair = &Repair{Operation: operation.ScaleDown, DesiredCount: f.TargetCount, Changes: len(f.toRemove)}
-	}
+	repair, running := f.scalingRepair(), f.observed.CurrentValidatorCount()
 	switch {
 	case f.vnet.Spec.Drift.Policy == v1alpha1.DriftReport:
 		f.BlockedReason = remedy.Text("the drift policy is report")
@@ -301,6 +311,9 @@ func (f *finder) selectRepair() {
 	case running > f.TargetCount && network.WerePodsRestored(f.vnet, f.TargetCount):
 		f.BlockedReason = remedy.New("the chain halted when the surplus pods were last stopped: find the cause, then run %s",
 			remedy.Scale(f.TargetCount))
+	case repair.Operation == operation.ScaleDown && !f.removalRefusal(f.desired).IsEmpty():
+		f.BlockedReason = f.removalRefusal(f.desired)
+		f.StallAdvice = f.BlockedReason
 	case !f.userActionNeeded(repair).IsEmpty():
 		f.BlockedReason = f.userActionNeeded(repair)
 	case f.blockedByHalt(repair):

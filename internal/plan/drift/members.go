@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/guardswitch"
@@ -73,7 +74,7 @@ func (f *finder) reportMembership() {
 		}
 	}
 	leaving := func(validator census.Validator) bool {
-		return validator.SetEntry != nil && !f.desired.Has(validator.Ordinal)
+		return validator.SetEntry != nil && !f.desired.Has(validator.Ordinal) && !validator.IsChangedManually
 	}
 	if !slices.ContainsFunc(f.observed.Validators, leaving) || guardswitch.DisabledByTest("replacement-first") {
 		return
@@ -85,8 +86,21 @@ func (f *finder) reportMembership() {
 	}
 }
 
+// reportManualChange reports a stake or an unstake that was made outside Rollcall.
+func (f *finder) reportManualChange(kind Kind, validator *census.Validator, name string) {
+	observation, advice := plan.DescribeManualChange(f.vnet, f.observed, *validator)
+	if validator.IsStaked() && !f.observed.MightHavePod(*validator) {
+		observation += ", and has no pod"
+	}
+	f.addWithAdvice(kind, name, observation, advice)
+}
+
 // reportUnstaked reports a desired validator that has no stake.
 func (f *finder) reportUnstaked(validator *census.Validator, name string) {
+	if validator.IsChangedManually && validator.SetEntry == nil {
+		f.reportManualChange(NotStaked, validator, name)
+		return
+	}
 	if validator.SetEntry != nil || validator.Pod == nil { // it is about to leave the set, or its pod has not started yet
 		return
 	}
@@ -103,6 +117,10 @@ func (f *finder) reportUndesired(validator *census.Validator, name string) {
 	if !validator.StakingRecord.Status.IsEligible() {
 		return
 	}
+	if validator.IsChangedManually {
+		f.reportManualChange(StakedButNotDesired, validator, name)
+		return
+	}
 	observation := fmt.Sprintf("is %s on the chain, but the desired count is %d", strings.ToLower(string(validator.StakingRecord.Status)), f.TargetCount)
 	if f.layout.IsRetired(validator.Ordinal) {
 		observation = fmt.Sprintf("is %s on the chain, but is retired", strings.ToLower(string(validator.StakingRecord.Status)))
@@ -111,9 +129,9 @@ func (f *finder) reportUndesired(validator *census.Validator, name string) {
 		observation += " and its pod is gone"
 	}
 	f.toRemove[validator.Ordinal] = true
-	action := "repair: unstake with its operator key"
-	if f.vnet.Spec.Safety.ProtectDelegations {
-		action = "not repaired: spec.safety.protectDelegations is set"
+	if advice := f.removalRefusal(f.desired); !advice.IsEmpty() && f.vnet.Spec.Drift.Policy != v1alpha1.DriftReport {
+		f.addWithAdvice(StakedButNotDesired, name, observation, advice)
+		return
 	}
-	f.add(StakedButNotDesired, name, observation, f.actionForSetChange(validator, action))
+	f.add(StakedButNotDesired, name, observation, f.actionForSetChange(validator, "repair: unstake with its operator key"))
 }

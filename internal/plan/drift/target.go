@@ -102,8 +102,11 @@ func (f *finder) reportScaled(request network.DesiredCount, desired, running int
 		f.add(ReplicasChanged, set,
 			fmt.Sprintf("was set from %d to %d by %s, which may have reapplied an old count; to change the count, scale the ValidatorNetwork",
 				desired, running, scaledBy), f.actionByPolicy(scaleBack))
-	case f.vnet.Spec.Drift.Policy == v1alpha1.DriftRestore, running < desired && safety.ProtectDelegations: // adopting a lower count would unstake
+	case f.vnet.Spec.Drift.Policy == v1alpha1.DriftRestore:
 		f.add(ReplicasChanged, set, fmt.Sprintf("was scaled from %d to %d by %s", desired, running, scaledBy), f.actionByPolicy(scaleBack))
+	case running < desired && !f.removalRefusal(f.firstValidators(running)).IsEmpty(): // a validator that keeps its stake needs its pod
+		f.Differences = append(f.Differences, Difference{ReplicasChanged, set, fmt.Sprintf("was scaled from %d to %d by %s", desired, running, scaledBy),
+			f.actionByPolicy(scaleBack), f.removalRefusal(f.firstValidators(running))})
 	default:
 		f.TargetCount = running
 		f.add(ReplicasChanged, set, fmt.Sprintf("was scaled from %d to %d by %s", desired, running, scaledBy),

@@ -40,15 +40,10 @@ func RecordCensus(n *v1alpha1.ValidatorNetwork, observed *census.Census) {
 		// The status may hold a transaction that Rollcall has prepared for a user to sign offline. Mark it as obsolete if
 		// the validator no longer needs it, such as an unjail transaction for a validator that is no longer jailed.
 		expirePrepared(n, validator)
-		// Record when the validator joined or left the consensus set. SetEntry is nil while it is outside that set.
-		switch {
-		case validator.SetEntry != nil && (entry.JoinedHeight == 0 || entry.LeftHeight > 0):
-			entry.JoinedHeight, entry.LeftHeight = firstHeightInSet(observed, entry.Address), 0
-		case validator.SetEntry == nil && entry.JoinedHeight > 0 && entry.LeftHeight == 0:
-			entry.LeftHeight = observed.ConsensusSet.Height - int64(observed.CommitsOutsideSet(entry.Address))
-		}
-		if entry.Signing || (validator.SetEntry == nil && entry.LeftHeight > 0) {
-			entry.Tx = "" // the transaction has taken effect
+		recordHeights(entry, observed, validator)
+		if entry.ChangeRequested && entry.InFlight == nil {
+			isMember := slices.Contains(status.Members, observed.NodeStates.Layout.Name(validator.Ordinal))
+			entry.ChangeRequested = census.StakeDiffers(validator.StakingRecord.Status, isMember)
 		}
 		// A retired validator (removed by name) does not count even if it has a pod. Neither does a skipped validator, which
 		// is not meant to be staked and only fills a gap in the ordinals.
@@ -64,6 +59,21 @@ func RecordCensus(n *v1alpha1.ValidatorNetwork, observed *census.Census) {
 	inputs := CountInputs{RunningValidators: int32(observed.CurrentValidatorCount())}
 	markGenerationObserved(n, inputs)
 	setReadiness(n, observed, health, inputs)
+}
+
+// recordHeights records when a validator joined or left the consensus set. SetEntry is nil while it is outside that set.
+func recordHeights(entry *v1alpha1.RosterEntry, observed *census.Census, validator census.Validator) {
+	// An unstaking validator has had a stake, which the chain forgets at the end of the unbonding period.
+	hasJoined := entry.JoinedHeight > 0 || validator.StakingRecord.Status == chain.Unstaking
+	switch {
+	case validator.SetEntry != nil && (entry.JoinedHeight == 0 || entry.LeftHeight > 0):
+		entry.JoinedHeight, entry.LeftHeight = firstHeightInSet(observed, entry.Address), 0
+	case validator.SetEntry == nil && hasJoined && entry.LeftHeight == 0:
+		entry.LeftHeight = observed.ConsensusSet.Height - int64(observed.CommitsOutsideSet(entry.Address))
+	}
+	if entry.Signing || (validator.SetEntry == nil && entry.LeftHeight > 0) {
+		entry.Tx = "" // the transaction has taken effect
+	}
 }
 
 // RecordSigningState updates only which validators sign, whether their Secrets hold an unexpected key, the status of
@@ -150,7 +160,7 @@ func CensusChangesStatus(n *v1alpha1.ValidatorNetwork, observed *census.Census) 
 	}
 	for _, oldEntry := range oldStatus.Roster {
 		newEntry := RosterEntryOf(after, int(oldEntry.Ordinal))
-		if newEntry.State != oldEntry.State || newEntry.Signing != oldEntry.Signing ||
+		if newEntry.State != oldEntry.State || newEntry.Signing != oldEntry.Signing || newEntry.ChangeRequested != oldEntry.ChangeRequested ||
 			newEntry.Cluster != oldEntry.Cluster || newEntry.KeyMismatch != oldEntry.KeyMismatch {
 			return true
 		}

@@ -18,6 +18,16 @@ import (
 type Membership struct {
 	Members []string
 	Retired []string
+	// Changing are the validators that must be staked or unstaked to reach this membership.
+	Changing roster.Ordinals
+}
+
+// RequestChanges records that a plan stakes or unstakes the validators. Without that record, a stake that differs from
+// status.members counts as a manual change.
+func RequestChanges(n *v1alpha1.ValidatorNetwork, validators roster.Ordinals) {
+	for _, ordinal := range validators {
+		EnsureRosterEntry(n, ordinal).ChangeRequested = true
+	}
 }
 
 // MembershipOf returns the membership in which the given validators are the members.
@@ -25,22 +35,46 @@ func MembershipOf(layout roster.Layout, members roster.Ordinals) Membership {
 	return Membership{Members: layout.Names(members), Retired: layout.ListedRetiredNames()}
 }
 
-// inferMembers fills an empty status.members if the result is unambiguous. The result is unambiguous in two cases:
+// inferMembers gives status.members as many names as status.wanted, if that needs no plan. That is so in three cases:
 //   - An earlier Rollcall release has recorded the members in another form, which roster.Members reads.
-//   - The staked validators are exactly those with the lowest ordinals.
+//   - There are no members yet, and the staked validators are exactly those with the lowest ordinals.
+//   - A user has changed the count to match the stakes on the chain.
 func inferMembers(n *v1alpha1.ValidatorNetwork) (changed bool) {
-	if len(n.Status.Members) > 0 || n.Status.Wanted == 0 {
+	if len(n.Status.Members) == int(n.Status.Wanted) || n.Status.Wanted == 0 {
 		return false
 	}
 	members := roster.Members(n)
-	if len(members) == 0 {
+	switch {
+	case len(members) == 0:
 		members = leadingStakedNames(n)
+	case len(n.Status.Members) > 0:
+		members = desiredNamesIfStaked(n)
 	}
 	if len(members) != int(n.Status.Wanted) {
 		return false
 	}
 	n.Status.Members = members
 	return true
+}
+
+// desiredNamesIfStaked returns the names of the validators for status.wanted. It returns nil unless status.roster shows a
+// stake for exactly these validators, and no unfinished change.
+func desiredNamesIfStaked(n *v1alpha1.ValidatorNetwork) []string {
+	layout := roster.LayoutOf(n)
+	desired, _ := layout.ValidatorsForCount(int(n.Status.Wanted)) // the caller rejects too few validators
+	var staked roster.Ordinals
+	for _, entry := range n.Status.Roster {
+		if entry.ChangeRequested {
+			return nil
+		}
+		if chain.Status(entry.State).IsEligible() {
+			staked = append(staked, int(entry.Ordinal))
+		}
+	}
+	if !slices.Equal(staked, desired) {
+		return nil
+	}
+	return layout.Names(desired)
 }
 
 // leadingStakedNames returns the names of the staked validators in status.roster. It returns nil if there is a gap: a

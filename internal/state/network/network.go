@@ -307,6 +307,7 @@ func applyMembership(n *v1alpha1.ValidatorNetwork, token int64, members Membersh
 		n.Spec.Retired, n.Status.Retired = slices.Clone(members.Retired), slices.Clone(members.Retired)
 	}
 	n.Status.Members = slices.Clone(members.Members)
+	RequestChanges(n, members.Changing)
 	RecordManifestCounts(n)
 	if len(n.Status.Manifests) == 0 || n.Status.Manifests[0].By != fieldManager || n.Status.Manifests[0].Validators != validators {
 		addRollcallCount(&n.Status.Manifests, validators)

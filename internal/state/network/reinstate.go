@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/operation"
@@ -33,6 +34,9 @@ func ReinstateEdit(n *v1alpha1.ValidatorNetwork, layout roster.Layout, names []s
 	if err != nil {
 		return MembershipEdit{}, err
 	}
+	if err := checkNoOtherUnstaked(n, layout, desired, names); err != nil {
+		return MembershipEdit{}, err
+	}
 	for _, name := range names {
 		ordinal, _ := layout.Ordinal(name)
 		if err := checkReinstatable(n, layout, ordinal); err != nil {
@@ -59,6 +63,22 @@ func ReinstateEdit(n *v1alpha1.ValidatorNetwork, layout roster.Layout, names []s
 				strings.Join(unintended, ", "), remedy.Reinstate(slices.Concat(unintended, names)...))
 	}
 	return MembershipEdit{Wanted: int32(len(desired)), Retired: layout.ListedRetiredNames()}, nil
+}
+
+// checkNoOtherUnstaked returns an error if a member that is not among names was unstaked outside Rollcall. The scale-up
+// that follows the edit would stake that member too.
+func checkNoOtherUnstaked(n *v1alpha1.ValidatorNetwork, layout roster.Layout, members roster.Ordinals, names []string) error {
+	for _, entry := range n.Status.Roster {
+		ordinal, status := int(entry.Ordinal), chain.Status(entry.State)
+		isOtherMember := members.Has(ordinal) && !slices.Contains(names, layout.Name(ordinal))
+		if isOtherMember && !status.IsStaked() && census.IsChangedManually(n, layout, ordinal, chain.StakingRecord{Status: status}) {
+			return fault.New(fault.Refused, "cannot reinstate %s", strings.Join(names, ", ")).
+				Because("%s was unstaked outside Rollcall", layout.Name(ordinal)).
+				WithAdvice("to keep that, run %s first; to undo it, run %s", remedy.Remove(layout.Name(ordinal)),
+					remedy.Reinstate(append(slices.Clone(names), layout.Name(ordinal))...))
+		}
+	}
+	return nil
 }
 
 // checkReinstatable returns an error if a scale-up could not stake the validator, according to the spec and

@@ -6,6 +6,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -19,9 +20,12 @@ func NeedsScaleDown(n *v1alpha1.ValidatorNetwork, layout roster.Layout, sharedSe
 	if sharedSet == nil {
 		// Count the validators that have a stake, or whose key has moved to another ValidatorNetwork, unless they are
 		// retired (removed by name). A validator outside the consensus set, such as a jailed validator, counts until it
-		// is removed.
+		// is removed. So does a member that was unstaked outside Rollcall, whereas a stake outside Rollcall does not count.
 		counted := slices.DeleteFunc(slices.Clone(n.Status.Roster), func(entry v1alpha1.RosterEntry) bool {
 			status := chain.Status(entry.State)
+			if census.IsChangedManually(n, layout, int(entry.Ordinal), chain.StakingRecord{Status: status}) {
+				return !layout.Members().Has(int(entry.Ordinal))
+			}
 			return !status.IsStaked() && status != chain.Moved || layout.IsRetired(int(entry.Ordinal))
 		})
 		// If validators are missing, a scale-up comes first: new validators join before the retired validators leave.

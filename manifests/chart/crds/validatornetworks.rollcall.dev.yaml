@@ -193,6 +193,11 @@ spec:
                     - restore
                     - report
                     type: string
+                  restoreStakes:
+                    description: |-
+                      RestoreStakes makes the policy adopt undo a stake or an unstake that was made outside Rollcall, as restore does.
+                      Otherwise reconcile only reports such a change.
+                    type: boolean
                   roll:
                     description: |-
                       Roll makes reconcile roll out a changed pod template, one validator at a time, and verify that
@@ -321,8 +326,8 @@ spec:
                     type: integer
                   protectDelegations:
                     description: |-
-                      ProtectDelegations makes the removal of a validator require --abandon-delegations. Reconcile
-                      then never removes a validator.
+                      ProtectDelegations makes the removal of every validator require --abandon-delegations, and not only of a validator
+                      with delegations of other accounts. Reconcile then never removes a validator.
                     type: boolean
                   restartSeconds:
                     description: |-
@@ -1660,6 +1665,10 @@ spec:
                       description: Address is the consensus address in uppercase hex.
                       maxLength: 128
                       type: string
+                    changeRequested:
+                      description: ChangeRequested is true from a plan that stakes
+                        or unstakes the validator until the chain shows that change.
+                      type: boolean
                     cluster:
                       description: |-
                         Cluster is the member cluster that runs the validator. If the spec names another cluster, Rollcall uses this

@@ -17,3 +17,4 @@ spec:
   keys: {secret: "{name}-keys"}
   stake: {amount: 100000000stake}
   safety: {maxValidators: 8}
+  drift: {restoreStakes: true}

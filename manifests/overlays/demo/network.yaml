@@ -23,3 +23,6 @@ spec:
     minValidators: 4
     maxValidators: 16
     signedBlocks: 5
+  # The tokens are generated, so reconcile may undo a stake or an unstake that was made with the chain's CLI.
+  drift:
+    restoreStakes: true

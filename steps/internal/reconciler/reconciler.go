@@ -14,6 +14,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/plan/drift"
 	"github.com/rollcall-dev/rollcall/internal/state/lock"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -147,6 +148,7 @@ func detectDrift(ctx context.Context, s *step.Session, opts Options) (outcome Ou
 		return handleUnreachableChain(ctx, s, opts, outcome, lockBefore, err)
 	}
 	s.CompareAppHashes(ctx, outcome.snapshot)
+	readDelegations(ctx, s, outcome.snapshot)
 	s.RefreshKeyMismatches(ctx, outcome.snapshot, opts.secretsToRead(s.Network, outcome.snapshot.NodeStates))
 	upgrades, err := upgrade.Check(ctx, s, outcome.snapshot)
 	if err != nil {
@@ -175,6 +177,18 @@ func detectDrift(ctx context.Context, s *step.Session, opts Options) (outcome Ou
 	}
 	annotateStatefulSets(ctx, s, outcome.snapshot.NodeStates, outcome.Report)
 	return decideRepair(s, opts, outcome, lockAfter)
+}
+
+// readDelegations reads the delegations of the validators that a repair might unstake: those that are not desired, or whose
+// pods were scaled away. An error is only logged, because it must not delay other repairs, and a scale-down reads them again.
+func readDelegations(ctx context.Context, s *step.Session, observed *census.Census) {
+	remaining := s.DesiredValidators
+	if observed.NodeStates.SharedStatefulSet != nil {
+		remaining = remaining.Without(remaining.Without(observed.NodeStates.ExpectedValidators()))
+	}
+	if err := s.ReadDelegations(ctx, observed, plan.LeavingValidators(observed, remaining)); err != nil {
+		s.Log.Warn("the delegations are unknown", "error", err)
+	}
 }
 
 // releaseDeadLock releases the lock of a run that has ended or stopped renewing it, and returns the

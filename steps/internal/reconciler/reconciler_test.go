@@ -126,3 +126,16 @@ func TestScaledAwayMembersAreRestoredWhenNoNodeResponds(t *testing.T) {
 		})
 	}
 }
+
+func TestACountThatMatchesTheChainChangesTheMembers(t *testing.T) {
+	t.Parallel()
+	steptest.Run(t, "a person has started and staked a fifth validator", func(t *testing.T, f *steptest.Fake) {
+		f.Network.Spec.Wanted, f.Network.Spec.Drift.Policy = 5, v1alpha1.DriftReport
+		f.Network.Status.Wanted, f.Network.Status.Members = 4, []string{"validator-0", "validator-1", "validator-2", "validator-3"}
+		s := unlockedSession(t, f)
+		o, err := ReconcileOnce(t.Context(), s, Options{Show: func(drift.Report) error { return nil }}, nil)
+		require.NoError(t, err)
+		require.Empty(t, o.Report.Differences)
+		require.Contains(t, s.Network.Status.Members, "validator-4", "otherwise a later withdrawal would look like a new validator")
+	})
+}

@@ -44,5 +44,6 @@ func RecordJoin(entry *v1alpha1.RosterEntry, receipt chain.Receipt) {
 	entry.State = v1alpha1.BondState(chain.Bonded)
 	if receipt.Sent {
 		entry.Tx, entry.JoinedHeight, entry.LeftHeight, entry.Signing = receipt.Hash, receipt.Effective, 0, false
+		entry.ChangeRequested = false
 	}
 }

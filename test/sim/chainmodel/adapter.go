@@ -34,6 +34,8 @@ type Adapter struct {
 	Poll time.Duration
 	// BlindPlans fails the preflight of a plan, which has no origin.
 	BlindPlans bool
+	// Delegations returns what other accounts have delegated to an operator's validator. They add no voting power.
+	Delegations func(operator string) string
 
 	steering
 }
@@ -44,7 +46,16 @@ var (
 	_ chain.KeyRotator          = (*Adapter)(nil)
 	_ chain.DowntimeLimiter     = (*Adapter)(nil)
 	_ chain.PhaseReporter       = (*Adapter)(nil)
+	_ chain.DelegationReporter  = (*Adapter)(nil)
 )
+
+// Delegated implements chain.DelegationReporter. It queries no node.
+func (a *Adapter) Delegated(_ context.Context, id chain.Identity) (string, error) {
+	if a.Delegations == nil {
+		return "", nil
+	}
+	return a.Delegations(id.Operator), nil
+}
 
 func (a *Adapter) query(ctx context.Context, e chain.Endpoint, q Query) (Answer, error) {
 	r, err := a.Transport(ctx, e, q)

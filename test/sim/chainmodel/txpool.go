@@ -1,6 +1,7 @@
 package chainmodel
 
 import (
+	"fmt"
 	"slices"
 	"time"
 )
@@ -34,6 +35,13 @@ func (c *Chain) Broadcast(tx Tx) {
 	default:
 		m.waiting = append(m.waiting, waitingTx{tx, c.Height() + 1 + m.Delay})
 	}
+}
+
+// BroadcastNext broadcasts a transaction with the next sequence of its account, as the chain's CLI does.
+func (c *Chain) BroadcastNext(tx Tx) {
+	tx.Sequence = c.head().sequence(tx.Operator)
+	tx.Hash = fmt.Sprintf("%s-%d", tx.Operator, tx.Sequence)
+	c.Broadcast(tx)
 }
 
 // IsNew reports whether a transaction is neither in a block nor in the mempool.

@@ -2640,7 +2640,7 @@ spec:
     parameters:
     - description: Desired number of validators, in decimal digits.
       name: validators
-    - description: Remove validators even if spec.safety.protectDelegations protects them; their delegators stop earning rewards.
+    - description: Remove validators even if other accounts have delegated to them; those delegations stop earning rewards.
       enum:
       - "false"
       - "true"
@@ -3711,7 +3711,7 @@ spec:
     parameters:
     - description: Comma-separated names of the validators to remove; pod names if they share a StatefulSet.
       name: names
-    - description: Remove validators even if spec.safety.protectDelegations protects them; their delegators stop earning rewards.
+    - description: Remove validators even if other accounts have delegated to them; those delegations stop earning rewards.
       enum:
       - "false"
       - "true"
@@ -4082,7 +4082,7 @@ spec:
     parameters:
     - description: Comma-separated names of the validators to remove; pod names if they share a StatefulSet.
       name: names
-    - description: Remove validators even if spec.safety.protectDelegations protects them; their delegators stop earning rewards.
+    - description: Remove validators even if other accounts have delegated to them; those delegations stop earning rewards.
       enum:
       - "false"
       - "true"

@@ -129,7 +129,7 @@ func recordArrival(
 	if err != nil {
 		return err
 	}
-	return membership.RecordMembers(ctx, s, len(workloads.ExpectedValidators()))
+	return membership.RecordMembers(ctx, s, len(workloads.ExpectedValidators()), nil)
 }
 
 // checkTemporaryKey returns an error if the chain node would sign in addition to the source network, or could not run

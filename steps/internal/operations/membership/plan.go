@@ -4,6 +4,7 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -67,13 +68,13 @@ func startPodsDespiteRefusal(ctx context.Context, s *step.Session, workloads *wo
 func planFromCensus(
 	ctx context.Context, s *step.Session, observed *census.Census, opts planning.Options, powerPerStake int64, abandonDelegations bool,
 ) (step.Result, error) {
-	if err := plan.CheckFirstPlan(observed, s.Layout, s.DesiredValidators, s.Common.Wanted > 0); err != nil {
-		return step.Result{}, err
-	}
-	if err := plan.CheckOperatorsUnused(observed, s.DesiredValidators); err != nil {
-		return step.Result{}, err
-	}
-	if err := plan.CheckNoOtherJailedCrashing(s.Network, observed, s.Common.Operation, s.DesiredValidators, s.Common.Names); err != nil {
+	resolveManualChanges(s, observed)
+	if err := cmp.Or(
+		plan.CheckFirstPlan(observed, s.Layout, s.DesiredValidators, s.Common.Wanted > 0),
+		plan.CheckOperatorsUnused(observed, s.DesiredValidators),
+		plan.CheckNoOtherJailedCrashing(s.Network, observed, s.Common.Operation, s.DesiredValidators, s.Common.Names),
+		plan.CheckManualChanges(s.Network, observed, s.Common.Operation, s.DesiredValidators, s.Common.Repair),
+	); err != nil {
 		return step.Result{}, err
 	}
 	if err := checkLeavingOperatorKeys(ctx, s, observed); err != nil {
@@ -97,8 +98,9 @@ func planFromCensus(
 		return step.Result{}, err
 	}
 	res, err := planning.PrintPlan(s, scalePlan)
-	if err == nil && !operation.Get(s.Common.Operation).OnlyStakes() { // checked after the plan is printed, which lists the delegations
-		err = plan.CheckDelegationsProtected(s.Network, observed, s.DesiredValidators, abandonDelegations)
+	// Checked after the plan is printed, which lists the delegations.
+	if err == nil && !operation.Get(s.Common.Operation).OnlyStakes() && !abandonDelegations {
+		err = plan.CheckDelegationsProtected(s.Network, observed, s.DesiredValidators)
 	}
 	if err == nil { // checked before anything is recorded, because a refused operation must change nothing
 		err = checkPodChangesAllowed(ctx, s, observed.NodeStates, scalePlan)
@@ -106,7 +108,7 @@ func planFromCensus(
 	if err != nil || s.LockHold == nil {
 		return res, err
 	}
-	if err := RecordMembers(ctx, s, observed.CurrentValidatorCount()); err != nil {
+	if err := RecordMembers(ctx, s, observed.CurrentValidatorCount(), validatorsToChange(s, observed)); err != nil {
 		return step.Result{}, err
 	}
 	if !scalePlan.Empty() {
@@ -165,8 +167,8 @@ func checkPlan(ctx context.Context, s *step.Session, observed *census.Census, sc
 }
 
 // RecordMembers stores the run's desired validators in the ValidatorNetwork. running is the number of validators
-// that are running now.
-func RecordMembers(ctx context.Context, s *step.Session, running int) (err error) {
+// that are running now, and changing are the validators that must be staked or unstaked.
+func RecordMembers(ctx context.Context, s *step.Session, running int, changing roster.Ordinals) (err error) {
 	if s.Network, err = s.WaitForStableCount(ctx); err != nil {
 		return err
 	}
@@ -176,6 +178,7 @@ func RecordMembers(ctx context.Context, s *step.Session, running int) (err error
 	// write adds this run's token, and the edited spec then wins in all clusters.
 	editedManually := s.Network.Spec.Clusters != nil && s.Network.Spec.Token != s.LockHold.Token()
 	desired := network.MembershipOf(s.Layout, s.DesiredValidators)
+	desired.Changing = changing
 	if operation.Get(s.Common.Operation).Removes() && s.Layout.HasMembers() {
 		// For a removal by name, first drop the names from status.members. The reason is that SetMembership below
 		// writes the spec first and the status second. Suppose that the run died in between, and the user then cleared
@@ -184,6 +187,7 @@ func RecordMembers(ctx context.Context, s *step.Session, running int) (err error
 		s.Network, err = s.Store.UpdateStatus(ctx, s.LockHold.Token(), func(vnet *v1alpha1.ValidatorNetwork) bool {
 			members := roster.Members(vnet)
 			vnet.Status.Members = slices.DeleteFunc(slices.Clone(members), func(name string) bool { return slices.Contains(s.Common.Names, name) })
+			network.RequestChanges(vnet, changing)
 			return len(vnet.Status.Members) < len(members)
 		})
 		if err != nil {
@@ -197,6 +201,11 @@ func RecordMembers(ctx context.Context, s *step.Session, running int) (err error
 		s.Network, err = s.Store.SetMembershipForRepair(ctx, s.LockHold.Token(), desired, running)
 	default:
 		s.Network, err = s.Store.SetMembership(ctx, s.LockHold.Token(), desired)
+	}
+	// The API server drops a field that an outdated CRD lacks. The later steps would then skip these validators.
+	if err == nil && len(changing) > 0 && !network.RosterEntryOf(s.Network, changing[0]).ChangeRequested {
+		return fault.New(fault.Config, "the ValidatorNetwork CRD has no field status.roster.changeRequested").
+			WithAdvice("update the CRDs: %s", remedy.UpdateCRDs())
 	}
 	return err
 }

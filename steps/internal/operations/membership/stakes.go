@@ -2,11 +2,11 @@ package membership
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/staking"
@@ -18,22 +18,19 @@ func checkStakesAndListDelegations(ctx context.Context, s *step.Session, observe
 	if observed.IsHalted() { // no transaction is possible, and nothing may delay the start of missing pods
 		return nil
 	}
+	if !operation.Get(scalePlan.Operation).OnlyStakes() {
+		if err := s.ReadDelegations(ctx, observed, plan.LeavingValidators(observed, s.DesiredValidators)); err != nil {
+			return err
+		}
+	}
 	for _, change := range scalePlan.Changes {
-		validator := observed.Get(change.Ordinal)
-		delegator, hasDelegations := s.Adapter.(chain.DelegationReporter)
-		switch {
+		switch validator := observed.Get(change.Ordinal); {
 		case change.Action == "stake" && validator.StakingRecord.Address == "":
 			if err := checkProfile(ctx, s, validator.Ordinal); err != nil {
 				return err
 			}
-		case change.Action == "unstake" && hasDelegations:
-			amount, err := delegator.Delegated(ctx, validator.Identity)
-			if err != nil {
-				return fmt.Errorf("read the delegations of %s: %w", observed.DisplayName(validator.Ordinal), err)
-			}
-			if amount != "" {
-				scalePlan.Delegations = append(scalePlan.Delegations, plan.Delegation{Validator: change.Pod, Amount: amount})
-			}
+		case validator.Delegated != "":
+			scalePlan.Delegations = append(scalePlan.Delegations, plan.Delegation{Validator: change.Pod, Amount: validator.Delegated})
 		}
 	}
 	return nil
