@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // This file broadcasts a signed transaction and waits until a block includes it. All chain adapters share this logic.
@@ -34,6 +35,10 @@ type Delivery struct {
 	// Find searches a node's blocks up to height for the transaction. A nil result means that the
 	// transaction is not included yet.
 	Find func(endpoint Endpoint, height int64) (*TxResult, error)
+	// Backlog returns the number of transactions in a node's mempool. It is nil if the adapter cannot read that.
+	Backlog func(endpoint Endpoint) (int64, error)
+	// TimeoutOption is the entry of spec.chain.options that sets Until, or empty if there is none.
+	TimeoutOption string
 }
 
 // TxResult is the final result of a transaction.
@@ -129,7 +134,7 @@ func (tx *pendingTx) poll(ctx context.Context, wait *waiter, recheck func(contex
 		tx.nextBroadcastHeight = max(tx.nextBroadcastHeight, height+1)
 	}
 	if tx.result == nil && height >= tx.Until+indexLagBlocks {
-		tx.result = &TxResult{Err: tx.giveUp()}
+		tx.result = &TxResult{Err: tx.giveUp(wait.lastNode)}
 	}
 	return err
 }
@@ -160,7 +165,7 @@ func (tx *pendingTx) broadcast(ctx context.Context, endpoint Endpoint, height in
 
 // giveUp returns the error for a transaction that was not included by height Until. If Until is the transaction's
 // timeout height, giveUp also clears mayBeInMempool, because no block can include the transaction any more.
-func (tx *pendingTx) giveUp() error {
+func (tx *pendingTx) giveUp(endpoint Endpoint) error {
 	err := fmt.Errorf("the transaction is in no block up to height %d", tx.Until)
 	if tx.Expires {
 		tx.mayBeInMempool = false
@@ -169,7 +174,25 @@ func (tx *pendingTx) giveUp() error {
 	if tx.lastErr != nil {
 		err = fmt.Errorf("%w: %w", err, tx.lastErr)
 	}
-	return tx.wrapError(fault.New(fault.TimedOut, "%w", err).WithAdvice("rerun the operation"))
+	timeout := fault.New(fault.TimedOut, "%w", err).WithAdvice("rerun the operation")
+	// Fewer transactions than blocks cannot have filled those blocks.
+	if backlog := tx.backlog(endpoint); backlog > 0 && backlog >= tx.Until-tx.From {
+		advice := remedy.Wait.WithText("wait until the backlog has cleared").Advice()
+		if tx.TimeoutOption != "" {
+			advice = remedy.New("%s above the number of blocks that they fill, or %s", remedy.SetFieldTask("raise", "spec.chain.options."+tx.TimeoutOption), advice)
+		}
+		timeout = timeout.Because("%d transactions wait in a node's mempool", backlog).WithAdvice("%s; then %s", advice, remedy.RunCommandAgain)
+	}
+	return tx.wrapError(timeout)
+}
+
+// backlog returns the number of transactions in a node's mempool, or 0 if it is unknown.
+func (tx *pendingTx) backlog(endpoint Endpoint) int64 {
+	if tx.Backlog == nil {
+		return 0
+	}
+	count, _ := tx.Backlog(endpoint) // the expiry is reported even without its likely cause
+	return count
 }
 
 // wrapError wraps err in a message that states whether a block can still include the transaction.

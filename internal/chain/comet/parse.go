@@ -418,15 +418,18 @@ func parseQuery(raw []byte) (QueryResult, error) {
 	}, nil
 }
 
-func parseUnconfirmed(raw []byte) ([][]byte, error) {
+func parseUnconfirmed(raw []byte) (txs [][]byte, total int64, err error) {
 	var response struct {
 		Total *nonNegativeInt `json:"total"`
 		Txs   [][]byte        `json:"txs"`
 	}
 	if err := decode(raw, &response); err != nil {
-		return nil, err
+		return nil, 0, err
 	}
-	return response.Txs, requireFields("total", response.Total != nil)
+	if response.Total == nil {
+		return nil, 0, requireFields("total", false)
+	}
+	return response.Txs, int64(*response.Total), nil
 }
 
 // CheckTxResult is the result of CheckTx. Code 0 means only that the transaction is in the node's mempool.

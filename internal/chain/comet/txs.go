@@ -63,10 +63,19 @@ func (c *Client) BroadcastTxSync(ctx context.Context, endpoint chain.Endpoint, t
 // 100 of them.
 func (c *Client) UnconfirmedTxs(ctx context.Context, endpoint chain.Endpoint) (txs [][]byte, err error) {
 	err = c.call(ctx, endpoint, "unconfirmed_txs", map[string]any{"limit": fmt.Sprint(perPage)}, func(raw []byte) error {
-		txs, err = parseUnconfirmed(raw)
+		txs, _, err = parseUnconfirmed(raw)
 		return err
 	})
 	return txs, err
+}
+
+// MempoolSize returns the number of transactions in the node's mempool.
+func (c *Client) MempoolSize(ctx context.Context, endpoint chain.Endpoint) (size int64, err error) {
+	err = c.call(ctx, endpoint, "unconfirmed_txs", map[string]any{"limit": "1"}, func(raw []byte) error {
+		_, size, err = parseUnconfirmed(raw)
+		return err
+	})
+	return size, err
 }
 
 // Tx returns a transaction's result from the node's index. ErrNoTx means that the transaction is not

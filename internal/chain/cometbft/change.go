@@ -95,6 +95,7 @@ func (a *Adapter) deliver(ctx context.Context, tx []byte, height int64, origin c
 	return chain.Deliver(ctx, a, chain.Delivery{
 		InFlightTx: sent, Find: a.txFinder(ctx, sent),
 		Broadcast: func(endpoint chain.Endpoint) (bool, error) { return a.Broadcast(ctx, endpoint, tx, toError) },
+		Backlog:   func(endpoint chain.Endpoint) (int64, error) { return a.MempoolSize(ctx, endpoint) },
 	}, origin)
 }
 

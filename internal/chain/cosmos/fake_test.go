@@ -40,6 +40,7 @@ type fakeNode struct {
 	still    bool  // no more blocks
 	onDemand bool  // blocks only for transactions
 	sequence uint64
+	backlog  int // transactions of others in the mempool
 	// broadcasts is what happens to each broadcast, in order; then accept.
 	broadcasts []reply
 	// outcomes is what each transaction results in, in order; then success.
@@ -171,6 +172,8 @@ func (f *fakeNode) serve(w http.ResponseWriter, r *http.Request) {
 	}
 	height, _ := strconv.ParseInt(request.Params.Height, 10, 64)
 	switch request.Method {
+	case "unconfirmed_txs":
+		answer(map[string]any{"total": strconv.Itoa(f.backlog)})
 	case "validators":
 		answer(f.members(height))
 	case "consensus_state":

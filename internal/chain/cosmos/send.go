@@ -142,7 +142,9 @@ func (a *Adapter) deliver(ctx context.Context, tx signedTx, origin chain.Origin)
 			Hash: tx.hash, Account: tx.signer, Sequence: tx.sequence,
 			From: max(scannedHeight, 0), Until: tx.timeoutHeight, Expires: !tx.noTimeoutHeight,
 		},
-		Broadcast: func(endpoint chain.Endpoint) (bool, error) { return a.Broadcast(ctx, endpoint, tx.raw, toError) },
+		Broadcast:     func(endpoint chain.Endpoint) (bool, error) { return a.Broadcast(ctx, endpoint, tx.raw, toError) },
+		Backlog:       func(endpoint chain.Endpoint) (int64, error) { return a.MempoolSize(ctx, endpoint) },
+		TimeoutOption: "txTimeoutBlocks",
 		Find: func(endpoint chain.Endpoint, height int64) (*chain.TxResult, error) {
 			acc, err := a.operatorAccount(ctx, endpoint, tx.signer)
 			if err != nil {

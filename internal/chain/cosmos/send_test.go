@@ -100,7 +100,20 @@ func TestSending(t *testing.T) {
 			for range many {
 				f.outcomes = append(f.outcomes, outcome{drop: true})
 			}
-		}, fault.TimedOut, "has expired", 0, 1},
+			f.backlog = 1
+		}, fault.TimedOut, "has expired; rerun the operation", 0, 1},
+		"an expiry behind a backlog names the backlog and the setting": {func(f *fakeNode) {
+			for range many {
+				f.outcomes = append(f.outcomes, outcome{drop: true})
+			}
+			f.backlog = 4200
+		}, fault.TimedOut, "4200 transactions wait in a node's mempool; raise spec.chain.options.txTimeoutBlocks", 0, 1},
+		"so does a mempool that stays full": {func(f *fakeNode) {
+			for range many {
+				f.broadcasts = append(f.broadcasts, reply{code: codeMempoolFull, log: "mempool is full"})
+			}
+			f.backlog = 5000
+		}, fault.TimedOut, "5000 transactions wait in a node's mempool; raise spec.chain.options.txTimeoutBlocks", 0, 1},
 		"a chain that stands still ends the wait": {func(f *fakeNode) {
 			f.broadcasts = []reply{{keep: true}}
 			f.still = true
