@@ -34,6 +34,9 @@ const NetworkLabel = "rollcall.dev/network"
 // ErrNoArgo is wrapped by Submit if the cluster has no Argo or the namespace lacks the template.
 var ErrNoArgo = errors.New("no such workflow template")
 
+// ErrNamesUsedUp is wrapped by Submit if finished Workflows have taken every name for a request.
+var ErrNamesUsedUp = errors.New("have already ended without an effect")
+
 // Workflows is the Runner that runs operations as Argo Workflows.
 type Workflows struct {
 	workflows        wfclient.WorkflowInterface
@@ -135,7 +138,7 @@ func (w *Workflows) Submit(ctx context.Context, request Request) (Run, error) {
 			return run, nil
 		}
 	}
-	return Run{}, fault.New(fault.Refused, "%d runs named %s have already ended without an effect", maxNameAttempts, request.Name).
+	return Run{}, fault.New(fault.Refused, "%d runs named %s %w", maxNameAttempts, request.Name, ErrNamesUsedUp).
 		WithAdvice("argo list -n %s", w.namespace)
 }
 

@@ -42,7 +42,7 @@ type retryDecision struct {
 	backoff time.Duration
 }
 
-// decideRetry decides from the earlier attempts when a repair may run again. No other code marks a repair as stalled.
+// decideRetry decides from the earlier attempts when a repair may run again.
 // An urgent repair is never deferred.
 func decideRetry(attempt v1alpha1.Attempt, repair *Repair, urgent bool, now time.Time) retryDecision {
 	if attempt.Count == 0 || attempt.FinishedAt == nil {
@@ -79,7 +79,7 @@ func (f *finder) registerAndCheckDeferred(repair *Repair) bool {
 		f.NeededOperations = append(f.NeededOperations, repair.Operation)
 	}
 	if retry.stalled && f.StallAdvice.IsEmpty() {
-		f.StallAdvice = f.stallMessage(attempt, repair)
+		f.StallAdvice = StallAdvice(f.vnet, repair, attempt)
 	}
 	return retry.deferred
 }
@@ -100,11 +100,15 @@ func (f *finder) setRetrySchedule() {
 	}
 }
 
-func (f *finder) stallMessage(attempt v1alpha1.Attempt, repair *Repair) remedy.Advice {
+// StallAdvice returns the message of the condition Stalled for a repair's earlier runs; empty if they are too few.
+func StallAdvice(vnet *v1alpha1.ValidatorNetwork, repair *Repair, attempt v1alpha1.Attempt) remedy.Advice {
+	if attempt.Count < stallAfterRuns {
+		return remedy.None
+	}
 	if attempt.Reason == v1alpha1.ReasonSucceeded {
 		return remedy.New("the %s has run repeatedly, and is still needed; find the cause with: %s", repair.String(), remedy.Doctor())
 	}
-	message := network.AdviceFromMessage(f.vnet, attempt.Message)
+	message := network.AdviceFromMessage(vnet, attempt.Message)
 	if len(message.Commands()) == 0 { // the status no longer has the message's commands, so suggest the doctor command
 		return remedy.New("the %s keeps failing (check the network with: %s): %s", repair.String(), remedy.Doctor(), message)
 	}

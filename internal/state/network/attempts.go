@@ -174,6 +174,11 @@ func PruneAttempts(n *v1alpha1.ValidatorNetwork, neededOperations []string, stal
 		failedLast := last != nil && last.Type == a.Operation && last.Phase == v1alpha1.OperationFailed
 		return !failedLast && !slices.Contains(neededOperations, a.Operation)
 	})
-	changed := setConditionForReason(n, v1alpha1.ConditionStalled, !stalledAdvice.IsEmpty(), v1alpha1.ReasonRepairStalled, stalledAdvice)
-	return changed || len(n.Status.Attempts) != countBefore
+	return SetRepairStalled(n, stalledAdvice) || len(n.Status.Attempts) != countBefore
+}
+
+// SetRepairStalled sets the Stalled condition for a repair, or clears it if advice is empty. It keeps a condition with
+// another reason, and reports whether the status has changed.
+func SetRepairStalled(n *v1alpha1.ValidatorNetwork, advice remedy.Advice) bool {
+	return setConditionForReason(n, v1alpha1.ConditionStalled, !advice.IsEmpty(), v1alpha1.ReasonRepairStalled, advice)
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/runs"
 	"github.com/rollcall-dev/rollcall/internal/state/lock"
@@ -78,8 +79,13 @@ func followRepair(
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	go func() { stop(awaitLostRepair(ctx, networkLock.InspectHolder, plannedToken, ttl)) }()
+	waitsFor := "Argo reports no cause"
+	callbacks.OnWaiting = func(reason string) { waitsFor = reason }
 	outcome, err := runner.Follow(ctx, run, callbacks)
-	if cause := context.Cause(ctx); err != nil && (errors.Is(cause, errNotStarted) || errors.Is(cause, errNoProgress)) {
+	switch cause := context.Cause(ctx); {
+	case err != nil && errors.Is(cause, errNotStarted):
+		return outcome, fault.New(fault.TimedOut, "%s %w", run, cause).Because("%s", waitsFor).WithAdvice("%s", run.InspectCommand())
+	case err != nil && errors.Is(cause, errNoProgress):
 		return outcome, fmt.Errorf("%s %w", run, cause)
 	}
 	return outcome, err

@@ -7,6 +7,7 @@
 package reconciler
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -101,7 +102,9 @@ func ReconcileOnce(ctx context.Context, s *step.Session, opts Options, runOperat
 	case err != nil:
 	case needsRepair:
 		recordAttempt(ctx, s, outcome.Report.Work)
+		before := s.Network.DeepCopy()
 		err = runRepair(ctx, s, opts.Settings, runOperation, &outcome)
+		recordUnstarted(ctx, s, before, outcome.Report, cmp.Or(err, outcome.Failure))
 	// Suppose that a consensus key was moved out of a Secret, and a GitOps tool puts it back. The validator could then
 	// double-sign at any moment, so search for such "returned" keys even during a run.
 	case outcome.Ending == RunInProgress:

@@ -61,6 +61,8 @@ func TestTwoWhoDecideUponOneTokenAskForOneRun(t *testing.T) {
 	require.Equal(t, map[string]string{"readyTimeout": "1m0s"}, watcher.Parameters)
 }
 
+func ignoreReport(drift.Report) error { return nil }
+
 // unlockedSession returns a session for a whole reconciliation, which reads the workloads from the fake API server.
 func unlockedSession(t *testing.T, f *steptest.Fake) *step.Session {
 	t.Helper()
@@ -90,7 +92,7 @@ func TestAReturnedKeyIsReportedEvenWithoutDrift(t *testing.T) {
 			f.Network.Spec.Validators, f.Network.Spec.Drift.Policy = 5, v1alpha1.DriftReport
 			network.RosterEntryOf(f.Network, 0).RemoteSigner = returned
 			s := unlockedSession(t, f)
-			o, err := ReconcileOnce(t.Context(), s, Options{Show: func(drift.Report) error { return nil }}, nil)
+			o, err := ReconcileOnce(t.Context(), s, Options{Show: ignoreReport}, nil)
 			require.NoError(t, err)
 			require.Empty(t, o.Report.Differences)
 			require.Equal(t, want, o.Ending)
@@ -114,7 +116,7 @@ func TestScaledAwayMembersAreRestoredWhenNoNodeResponds(t *testing.T) {
 	} {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
 			f.Network.Spec.Validators, f.Validators = 5, f.Validators[:c.pods]
-			options := Options{Settings: Settings{Budget: 4}, Show: func(drift.Report) error { return nil }}
+			options := Options{Settings: Settings{Budget: 4}, Show: ignoreReport}
 			o, err := handleUnreachableChain(t.Context(), f.Session(t), options, Outcome{}, lock.HolderState{}, c.cause)
 			if !c.repairs {
 				require.ErrorIs(t, err, c.cause)
@@ -133,7 +135,7 @@ func TestACountThatMatchesTheChainChangesTheMembers(t *testing.T) {
 		f.Network.Spec.Wanted, f.Network.Spec.Drift.Policy = 5, v1alpha1.DriftReport
 		f.Network.Status.Wanted, f.Network.Status.Members = 4, []string{"validator-0", "validator-1", "validator-2", "validator-3"}
 		s := unlockedSession(t, f)
-		o, err := ReconcileOnce(t.Context(), s, Options{Show: func(drift.Report) error { return nil }}, nil)
+		o, err := ReconcileOnce(t.Context(), s, Options{Show: ignoreReport}, nil)
 		require.NoError(t, err)
 		require.Empty(t, o.Report.Differences)
 		require.Contains(t, s.Network.Status.Members, "validator-4", "otherwise a later withdrawal would look like a new validator")

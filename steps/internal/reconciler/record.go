@@ -97,8 +97,10 @@ func recordAttempt(ctx context.Context, s *step.Session, repairID network.Repair
 	if !begin(s.Network.DeepCopy()) {
 		return
 	}
-	_, err := s.Store.UpdateStatus(ctx, max(s.Network.Status.Token, s.Network.Spec.Token), begin)
-	if err != nil && !fault.HasCode(err, fault.LockLost) {
+	n, err := s.Store.UpdateStatus(ctx, max(s.Network.Status.Token, s.Network.Spec.Token), begin)
+	if err == nil {
+		s.Network = n
+	} else if !fault.HasCode(err, fault.LockLost) {
 		s.Log.Warn("cannot record the attempt", "error", err)
 	}
 }

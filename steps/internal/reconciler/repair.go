@@ -69,22 +69,23 @@ func runRepair(ctx context.Context, s *step.Session, settings Settings, runOpera
 	switch {
 	case errors.Is(err, runs.ErrNoArgo):
 		s.Log.Info("Argo is not installed: the repair runs in this process", "repair", description, "reason", reason)
-	case errors.Is(err, errNoProgress), errors.Is(err, errNotStarted) && token == 0:
+	case errors.Is(err, runs.ErrNamesUsedUp):
+		s.Log.Warn("the repair runs in this process", "repair", description, "why", err)
+	case errors.Is(err, errNoProgress):
 		outcome.Ending, outcome.Message = RunInProgress, "the repair is left to the next reconciliation: "+step.ErrorLine(err)
 		return nil
-	case errors.Is(err, errNotStarted):
-		s.Log.Warn("the repair runs in this process; the workflow is refused if it starts later", "repair", description, "why", err)
-		outcome.Workflow = ""
-	case runs.IsNoController(err) && ctx.Err() == nil:
-		s.RecordEvent(ctx, network.EventWarning, "NoController", err.Error())
-		// The Workflow exists, and an Argo controller may still start it later. Normally it is safe to run the repair
-		// in this process anyway: that raises the fencing token, so the late Workflow is refused. But a Workflow with
-		// the token 0 skips that check, and would run the repair a second time.
+	case errors.Is(err, errNotStarted), runs.IsNoController(err) && ctx.Err() == nil:
+		if runs.IsNoController(err) {
+			s.RecordEvent(ctx, network.EventWarning, "NoController", err.Error())
+		}
+		// The Workflow exists, and may still start later. Normally it is safe to run the repair in this process anyway:
+		// that raises the fencing token, so the late Workflow is refused. But a Workflow with the token 0 skips that
+		// check, and would run the repair a second time.
 		if token == 0 {
 			outcome.Ending, outcome.Message, outcome.Failure = RepairFailed, description+" did not start: "+step.ErrorLine(err), err
 			return nil
 		}
-		s.Log.Warn("the repair runs in this process; the workflow is refused if a controller starts it later", "repair", description, "why", err)
+		s.Log.Warn("the repair runs in this process; the workflow is refused if it starts later", "repair", description, "why", err)
 		outcome.Workflow = ""
 	default:
 		return err
