@@ -145,6 +145,8 @@ type Census struct {
 
 	zones  domains.Zones  // nil until ReadZones
 	source chain.Endpoint // the node from which Commits were read
+	// earliestSet is empty unless readEarliestSet has read it.
+	earliestSet chain.Set
 	// history is a longer series of commits that ends with Commits; nil until SetHistory.
 	history []chain.Commit
 	// stopThresholds has an entry, by address, for each validator whose votes often arrive too late for the commit.
@@ -327,6 +329,7 @@ func (col *Collector) TakeCensus(ctx context.Context, options Options) (*Census,
 	if err := col.observe(ctx, c, options); err != nil {
 		return nil, noConsensusDataError{err}
 	}
+	col.readEarliestSet(ctx, c)
 	err = col.readStakingRecords(ctx, c)
 	c.addRecordedKeyMismatches(col.Network)
 	return c, err

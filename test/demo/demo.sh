@@ -384,7 +384,7 @@ up() {
 	runs=$(kubectl -n $NS get vnet demo -o 'jsonpath={.spec.chain.adapter}' 2>/dev/null || echo "$CHAIN")
 	[ "$runs" = "$CHAIN" ] || die "the demo already runs a $runs chain; run make down first"
 	if [ "$WORKLOADS" = each ]; then each; else shared; fi
-	await_first_repair
+	await_roster
 	stop_log
 }
 
@@ -501,10 +501,10 @@ await_signatures() {
 		note "some validators are not signing; to list them, run: kubectl rollcall verify"
 }
 
-# await_first_repair: the watcher records the validators of a new network in a run, which holds the lock.
-await_first_repair() {
+# await_roster waits until the watcher has recorded the validators of a new network.
+await_roster() {
 	[ -n "$NEW" ] && [ "$RECONCILE" = true ] || return 0
-	kubectl -n $NS wait vnet/demo --timeout=1m --for='jsonpath={.status.lastOperation.phase}=Succeeded' >/dev/null ||
+	kubectl -n $NS wait vnet/demo --timeout=1m --for=condition=Ready >/dev/null ||
 		note "the watcher has not recorded the validators yet; to find the cause, run: kubectl rollcall doctor"
 }
 

@@ -15,6 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 	appsv1 "k8s.io/api/apps/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -146,10 +147,13 @@ func request(t *testing.T) context.Context {
 // lock reads a network's lock; nil when it was never taken.
 func (d *demo) lock(ctx context.Context, name string) (*v1alpha1.DeploymentLock, error) {
 	u, err := d.dynamic.Resource(v1alpha1.LockResource).Namespace(namespace).Get(ctx, name, metav1.GetOptions{})
+	l := &v1alpha1.DeploymentLock{}
+	if apierrors.IsNotFound(err) { // the first run creates it
+		return l, nil
+	}
 	if err != nil {
 		return nil, err
 	}
-	l := &v1alpha1.DeploymentLock{}
 	return l, runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, l)
 }
 

@@ -58,7 +58,7 @@ func operateByCommits(t *testing.T, s *gitOpsSite) {
 }
 
 func (s *gitOpsSite) doctorPasses(t *testing.T) {
-	s.until(t, "the first repair to end", func() bool { return s.message(t, v1alpha1.ConditionDrifted) == "" })
+	s.until(t, "the end of any drift", func() bool { return s.message(t, v1alpha1.ConditionDrifted) == "" })
 	out := s.plugin(t, "doctor")
 	require.Regexp(t, `GitOps results +ok`, out)
 	require.NotRegexp(t, `GitOps self-heal|node settings`, out)

@@ -8,8 +8,10 @@ import (
 	"time"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/reconcile"
+	"github.com/rollcall-dev/rollcall/steps/run"
 	"github.com/rollcall-dev/rollcall/steps/watch"
 	"github.com/rollcall-dev/rollcall/test/history"
 	"github.com/rollcall-dev/rollcall/test/sim/cluster"
@@ -106,7 +108,13 @@ func Prepare(s history.Setup) error {
 	w := newWorld(history.History{Setup: s}, false)
 	w.install()
 	defer w.shutDown()
-	w.reconcile() // the second one clears the Drifted condition
+	w.reconcile()       // the second one clears the report of external validators
+	if !s.DriftReport { // the stored histories name the effects of a network that has had a run
+		first := &job{work: runStep(run.Step)}
+		first.common.Operation, first.common.Wanted = operation.ScaleUp, step.ValidatorCount(w.managed())
+		w.do(func() { w.start("first-run", first) })
+		w.await("the first run does not end", func() bool { return first.ended })
+	}
 	if j := w.reconcile(); w.Violation != nil || j.err != nil || !w.condition(v1alpha1.ConditionReady) {
 		return fmt.Errorf("adopt the network: %v\n%s", w.Violation, strings.Join(w.Trace, "\n"))
 	}

@@ -14,9 +14,11 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/live"
+	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/storedgenesis"
 	"github.com/rollcall-dev/rollcall/internal/board"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
+	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/lock"
@@ -96,6 +98,10 @@ and the diagnosis advise.`,
 				}
 				view.census, view.censusErr = live.Census(ctx, session, n)
 				view.fullDiagnosis = cmp.Or(live.Diagnose(ctx, session, n, view.census, view.censusErr), live.DiagnoseCutOff(ctx, session, n, view.census))
+				if view.censusErr != nil && len(n.Status.Roster) == 0 && storedgenesis.Read(ctx, session.Clients, n.Name).IsPending() {
+					view.censusErr = fault.New(fault.Transient, "the genesis Job has not generated the keys yet").
+						WithAdvice("if that lasts, find the cause with: %s", remedy.Doctor())
+				}
 				view.Failures = view.readFailures(ctx, explainer)
 				if view.census != nil {
 					view.StaleSettings = session.RestartChecker(view.census.NodeStates).StaleSettings(ctx)

@@ -201,6 +201,9 @@ func (f *finder) actionByPolicy(action string) remedy.Advice {
 	return remedy.Text(action)
 }
 
+// isNew reports whether no operation has ever run on the network.
+func (f *finder) isNew() bool { return f.options.Token == 0 && f.vnet.Status.LastOperation == nil }
+
 // compareStatus reports validators that are missing from the status, and an operation that ended without a result.
 func (f *finder) compareStatus() {
 	var unrecorded []string
@@ -211,10 +214,9 @@ func (f *finder) compareStatus() {
 			unrecorded = append(unrecorded, f.layout.Name(validator.Ordinal))
 		}
 	}
-	// A network that was just adopted from existing workloads has no status yet, which is not drift. This
-	// reconciliation records its validators.
-	justAdopted := f.vnet.Spec.Drift.Policy == v1alpha1.DriftReport && f.options.Token == 0 && len(f.vnet.Status.Roster) == 0
-	if len(unrecorded) > 0 && !justAdopted {
+	// This reconciliation records the validators of a new network. But if the spec has no count, a run must accept one.
+	needsNoRun := f.vnet.Spec.Validators > 0 || f.vnet.Spec.Drift.Policy == v1alpha1.DriftReport
+	if len(unrecorded) > 0 && !(f.isNew() && needsNoRun) {
 		f.repairNeeded = true
 		f.add(StateLost, f.vnet.Kind+" "+f.vnet.Name, "has no status for these members of the consensus set: "+strings.Join(unrecorded, ", "),
 			f.actionByPolicy("repair: rebuild the status from the chain"))

@@ -234,7 +234,7 @@ func TestWhatIsFoundAndWhatIsDone(t *testing.T) {
 				k.Votes[address(4)] = chain.VoteAbsent
 			}
 		}, found: "Silent validator-4"},
-		"the state is lost": {change: func(s *scene) { s.n.Status = v1alpha1.ValidatorNetworkStatus{}; s.replicas(5) }, found: "StateLost ValidatorNetwork demo", repair: "scale-up to 5 (0)"},
+		"the state is lost": {change: func(s *scene) { s.n.Status, s.o.Token = v1alpha1.ValidatorNetworkStatus{}, 1; s.replicas(5) }, found: "StateLost ValidatorNetwork demo", repair: "scale-up to 5 (0)"},
 		"a run died": {change: func(s *scene) {
 			s.ended("scale-down", 5, v1alpha1.OperationRunning).o.DeadRunCause = "Workflow x is gone"
 		}, found: "RunDied Workflow scale-down-x", repair: "scale-up to 5 (0)"},
@@ -418,12 +418,46 @@ func TestARepairWaitsForAnOfflineSignatureOnceThePodsRun(t *testing.T) {
 	}
 }
 
-func TestAnAdoptedNetworkHasLostNoState(t *testing.T) {
+func TestANewNetworkHasLostNoState(t *testing.T) {
 	t.Parallel()
-	s := settled(5)
-	s.n.Spec.Drift.Policy, s.n.Status, s.o.Token = v1alpha1.DriftReport, v1alpha1.ValidatorNetworkStatus{}, 0
-	require.Empty(t, drift.Find(s.n, s.c, s.o).Differences)
-	require.True(t, network.CensusChangesStatus(s.n, s.c), "the reconciliation still records the roster")
-	s.o.Token = 3
-	require.Equal(t, string(drift.StateLost), drift.Find(s.n, s.c, s.o).Reason(), "the lock shows earlier runs")
+	for _, policy := range []v1alpha1.DriftPolicy{v1alpha1.DriftReport, v1alpha1.DriftAdopt, v1alpha1.DriftRestore} {
+		s := settled(5)
+		s.n.Spec.Drift.Policy, s.n.Status, s.o.Token = policy, v1alpha1.ValidatorNetworkStatus{}, 0
+		require.Empty(t, drift.Find(s.n, s.c, s.o).Differences, policy)
+		require.True(t, network.CensusChangesStatus(s.n, s.c), "the reconciliation still records the roster")
+		s.o.Token = 3
+		require.Equal(t, string(drift.StateLost), drift.Find(s.n, s.c, s.o).Reason(), "the lock shows earlier runs")
+	}
+}
+
+func TestAValidatorOfANewChainGetsTimeToStart(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		height    int64
+		hasSigned bool
+		want      string
+	}{
+		"in the first blocks": {height: 5, want: "AsWanted"},
+		"after it has signed": {height: 5, hasSigned: true, want: "Silent"},
+		"much later":          {height: 100, want: "Silent"},
+	} {
+		s := settled(5)
+		s.c.Height = c.height
+		for _, commit := range s.c.Commits {
+			commit.Votes[address(4)] = chain.VoteAbsent
+		}
+		if c.hasSigned {
+			s.n.Status.ProvenRevisions = map[string]string{"validator-4": "first"}
+		}
+		s.n.Status.LastOperation = nil
+		require.Equal(t, c.want, drift.Find(s.n, s.c, s.o).Reason(), name)
+	}
+}
+
+func TestReplicasAreAdoptedBeforeTheFirstRun(t *testing.T) {
+	t.Parallel()
+	s := settled(5).replicas(6).pod(5)
+	s.n.Status.LastOperation, s.n.Spec.Wanted, s.n.Status.Wanted = nil, 5, 5
+	s.n.Generation, s.n.Status.ObservedGeneration = 3, 2 // another field was edited too
+	require.Equal(t, 6, drift.Find(s.n, s.c, s.o).TargetCount)
 }

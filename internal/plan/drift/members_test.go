@@ -82,12 +82,13 @@ func TestOnlyANameOrACountMovesStake(t *testing.T) {
 		}, found: "StakedButGone validator-2; PodMissing validator-5", repair: "scale-up to 5"},
 		"the replacement has joined": {scene: replaced, found: "StakedButGone validator-2", repair: "scale-down to 5"},
 		"a new network lists a spare before a validator with a stake": {scene: func() *scene { return settled(6).listed("a b c d e f").left(1).unrecorded(5) },
-			found: "OrderContradictsChain ValidatorNetwork demo; StateLost ValidatorNetwork demo"},
+			found: "OrderContradictsChain ValidatorNetwork demo"},
 		"a new network does not know that a validator was retired": {scene: func() *scene { return settled(6).left(2).unrecorded(5) },
-			found: "OrderContradictsChain ValidatorNetwork demo; StateLost ValidatorNetwork demo"},
+			found: "OrderContradictsChain ValidatorNetwork demo"},
 		"a new network has a lower count than the chain": {scene: func() *scene { return settled(6).listed("a b c d e f").unrecorded(5) },
-			found: "OrderContradictsChain ValidatorNetwork demo; StateLost ValidatorNetwork demo"},
-		"a new network matches the chain": {scene: func() *scene { return settled(6).listed("a b c d e f").left(5).unrecorded(5) },
+			found: "OrderContradictsChain ValidatorNetwork demo"},
+		"a new network matches the chain": {scene: func() *scene { return settled(6).listed("a b c d e f").left(5).unrecorded(5) }},
+		"a new network has no count": {scene: func() *scene { return settled(6).listed("a b c d e f").left(5).unrecorded(0) },
 			found: "StateLost ValidatorNetwork demo", repair: "scale-up to 5"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -77,14 +77,19 @@ type Report struct {
 	Rollout network.RolloutProgress
 }
 
-// Summary returns Message as plain text.
-func (r Report) Summary() string { return r.Message().String() }
+// Summary is the report in one line.
+func (r Report) Summary() string {
+	return r.describe(fmt.Sprintf("no drift: %d validators are in the desired state at height %d", r.TargetCount, r.Height)).String()
+}
 
-// Message is the report in one line, for the condition Drifted.
-func (r Report) Message() remedy.Advice {
+// Message is the report for the condition Drifted. Without drift, it has no numbers, because the condition is then not
+// written again.
+func (r Report) Message() remedy.Advice { return r.describe("no drift") }
+
+func (r Report) describe(withoutDrift string) remedy.Advice {
 	var parts []remedy.Advice
 	if len(r.Differences) == 0 {
-		parts = append(parts, remedy.New("no drift: %d validators are in the desired state at height %d", r.TargetCount, r.Height))
+		parts = append(parts, remedy.Text(withoutDrift))
 	}
 	if r.ExternalValidators > 0 {
 		parts = append(parts, remedy.Text(externalNote)) // omit their number, because each change of it would cause a write of the status

@@ -121,8 +121,8 @@ func (f *finder) isDesiredCountNewerThanReplicas(request network.DesiredCount) b
 		return true
 	}
 	desired := request.Count
-	if desired == 0 {
-		return false // no count was requested
+	if desired == 0 || f.isNew() && f.vnet.Status.Wanted > 0 {
+		return false // no count was requested, or reconcile has accepted it because it matched the replicas
 	}
 	if lastSetReplicas, ok := workload.LastSetReplicas(f.observed.NodeStates.SharedStatefulSet); ok && f.vnet.Status.Wanted > 0 {
 		// If Rollcall has already scaled the StatefulSet to the desired count, another client has changed the replicas

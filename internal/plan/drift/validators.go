@@ -69,6 +69,7 @@ func (f *finder) reportAdditionalNodes(validator *census.Validator) {
 // reportNotSigning reports a validator in the consensus set that does not sign, whatever the state of its pod.
 func (f *finder) reportNotSigning(validator *census.Validator, name string) {
 	switch finding := f.observed.Finding(f.vnet, *validator); {
+	case f.isStarting(name):
 	case f.observed.IsDownButCovered(*validator):
 		f.addForUser(NotSigning, name, "does not vote, while another node of its signer does: "+finding.Message, finding)
 	case finding.State != census.Down, finding.Reason == census.ReasonHalted:
@@ -77,6 +78,14 @@ func (f *finder) reportNotSigning(validator *census.Validator, name string) {
 	default:
 		f.addForUser(NotSigning, name, "is in the consensus set, but is not signing: "+finding.Message, finding)
 	}
+}
+
+// startupBlocks is how long the validators of a new chain get to start. The chain begins as soon as two thirds of them run.
+const startupBlocks = 60
+
+// isStarting reports whether a node of a new chain has not been seen to work yet, and still has time to start.
+func (f *finder) isStarting(name string) bool {
+	return f.isNew() && f.observed.Height <= startupBlocks && !f.observed.IsHalted() && f.vnet.Status.ProvenRevisions[name] == ""
 }
 
 func (f *finder) reportJailed(validator *census.Validator, name string) {

@@ -67,7 +67,7 @@ func recordHeights(entry *v1alpha1.RosterEntry, observed *census.Census, validat
 	hasJoined := entry.JoinedHeight > 0 || validator.StakingRecord.Status == chain.Unstaking
 	switch {
 	case validator.SetEntry != nil && (entry.JoinedHeight == 0 || entry.LeftHeight > 0):
-		entry.JoinedHeight, entry.LeftHeight = firstHeightInSet(observed, entry.Address), 0
+		entry.JoinedHeight, entry.LeftHeight = observed.FirstHeightInSet(entry.Address), 0
 	case validator.SetEntry == nil && hasJoined && entry.LeftHeight == 0:
 		entry.LeftHeight = observed.ConsensusSet.Height - int64(observed.CommitsOutsideSet(entry.Address))
 	}
@@ -319,14 +319,4 @@ func DropUnstartedValidators(n *v1alpha1.ValidatorNetwork, observed *census.Cens
 		}
 	}
 	return changed
-}
-
-// firstHeightInSet returns the first height in the census at which an address is in the validator set.
-func firstHeightInSet(observed *census.Census, address string) int64 {
-	for _, commit := range observed.Commits {
-		if _, ok := commit.Votes[address]; ok {
-			return commit.Height
-		}
-	}
-	return observed.ConsensusSet.Height
 }

@@ -47,7 +47,7 @@ func (c fakeChain) Endpoints() (endpoints []chain.Endpoint) {
 func (c fakeChain) Node(ctx context.Context, endpoint chain.Endpoint) (node chain.Node, err error) {
 	links, err := c.Links(ctx, endpoint)
 	c.fake.Change(func() {
-		node = chain.Node{Height: c.fake.height(), Peers: len(links.Peers)}
+		node = chain.Node{Height: c.fake.height(), Earliest: c.fake.EarliestBlock, Peers: len(links.Peers)}
 		if ordinal, parseErr := strconv.Atoi(string(endpoint)); parseErr == nil {
 			validator := c.fake.Validators[ordinal]
 			node.Address, node.CatchingUp = Address(validator.NodeKeyNumber), validator.CatchingUp

@@ -89,6 +89,8 @@ type Fake struct {
 	// the stopped chain is halted. If IsIdle is true, the chain only waits for a transaction.
 	LastBlock int64
 	IsIdle    bool
+	// EarliestBlock is the first block that the nodes have, or 0 if they do not report it.
+	EarliestBlock int64
 	// BlocksUntilJail is the number of blocks that each validator may miss before it is jailed.
 	BlocksUntilJail int64
 	// ExternalPower is the voting power of a signing validator outside this network, or 0 if there is none.

@@ -33,7 +33,7 @@ func (e *examination) checkGenesisJob(state storedgenesis.State) {
 	const check = "keys and genesis"
 	lastPod := state.Pods[len(state.Pods)-1]
 	succeeded := lastPod.Status.Phase == corev1.PodSucceeded
-	e.awaitsGenesis = !succeeded && state.StoredAt.IsZero() && len(e.network.Status.Roster) == 0
+	e.awaitsGenesis = state.IsPending() && len(e.network.Status.Roster) == 0
 	switch problem := cmp.Or(terminationMessage(&lastPod), workload.StartupProblem(&lastPod)); {
 	case succeeded && state.StoredAt.IsZero():
 		e.report(check, Unknown, "pod %s has succeeded, but ConfigMap %s is missing or cannot be read", lastPod.Name, nodeapi.GenesisConfigMap)

@@ -80,3 +80,8 @@ func (s State) GeneratingPod() string {
 	}
 	return ""
 }
+
+// IsPending reports whether a genesis Job has a pod, but has not stored the genesis yet.
+func (s State) IsPending() bool {
+	return len(s.Pods) > 0 && s.Pods[len(s.Pods)-1].Status.Phase != corev1.PodSucceeded && s.StoredAt.IsZero()
+}
