@@ -99,6 +99,8 @@ func operationScenarios() []scenario.Group {
 			row("cleared-retired", extended, "members", clearedRetired)),
 		on(oneNode, devnet(options{name: "manifest"}),
 			row("added-reconcile", extended, "drift", addedReconcile)),
+		on(oneNode, unstarted(options{name: "stakes", validators: 5, watched: true}),
+			row("manual-stakes", gate, "drift devnet members", manualStakes).Final()),
 		on(oneNode, devnet(options{name: "on-delete", onDelete: true, jailAfter: 60}),
 			row("owners-on-delete", extended, "roll", ownersOnDelete),
 			row("jailed-validator", extended, "roll unjail", jailedValidator)),
