@@ -100,6 +100,9 @@ func writeArchive(t *testing.T, path string, size int64) (files int) {
 		require.NoError(t, err)
 		written = info.Size()
 	}
+	for _, database := range []string{"blockstore.db", "state.db"} {
+		require.NoError(t, w.WriteHeader(&tar.Header{Name: "data/" + database + "/LOCK", Mode: 0o600, ModTime: time.Now()}))
+	}
 	require.NoError(t, w.Close())
 	require.NoError(t, in.Close())
 	require.NoError(t, lz4.Wait())

@@ -17,8 +17,8 @@ import (
 
 func TestADownloadResumes(t *testing.T) {
 	t.Parallel()
-	content := noise(300 << 10)
-	body := compress(t, "lz4", pack(t, "data/state.db/1.ldb", content))
+	content := noise(100 << 10)
+	body := compress(t, "lz4", pack(t, databases("data/", content)...))
 	whole := func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(body) }
 	ranges := func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Range") == "" {
@@ -65,7 +65,7 @@ func TestADownloadResumes(t *testing.T) {
 				require.ErrorContains(t, err, scene.want)
 				return
 			}
-			require.Equal(t, map[string]string{"data/state.db/1.ldb": content}, files)
+			require.Equal(t, map[string]string{"data/application.db/1": content, "data/blockstore.db/1": content, "data/state.db/1": content}, files)
 		})
 	}
 }

@@ -35,6 +35,9 @@ const pendingDir = ".early"
 // maxSkippedNames limits the length of Extracted.Skipped.
 const maxSkippedNames = 20
 
+// maxLinks limits the memory for the names of symbolic links.
+const maxLinks = 1000
+
 // blockSize is the allocation unit of most file systems.
 const blockSize = 4 << 10
 
@@ -69,6 +72,27 @@ type Extracted struct {
 // space.FreeNow is not written completely, but is still read to its end. The caller thus knows that the archive is
 // intact before it deletes the previous data to make room. After an error, dir holds partial data.
 func (a Archive) Extract(ctx context.Context, dir string, space DiskSpace) (Extracted, error) {
+	var known *layout
+	for {
+		extracted, err := a.extract(ctx, dir, space, known)
+		var later *laterDataError
+		if !errors.As(err, &later) {
+			return extracted, err
+		}
+		if err := os.RemoveAll(dir); err != nil {
+			return Extracted{}, err
+		}
+		known = &later.layout
+	}
+}
+
+// laterDataError reports that the extraction has begun with a copy of the data, and must start again with this layout.
+type laterDataError struct{ layout layout }
+
+func (e *laterDataError) Error() string { return "the data directory is " + e.layout.String() }
+
+// extract is one attempt of Extract. If known is nil, the first database determines the layout.
+func (a Archive) extract(ctx context.Context, dir string, space DiskSpace, known *layout) (Extracted, error) {
 	reader, err := a.open(ctx)
 	if err != nil {
 		return Extracted{}, err
@@ -86,7 +110,9 @@ func (a Archive) Extract(ctx context.Context, dir string, space DiskSpace) (Extr
 		dir:          dir,
 		freeBytes:    space.FreeNow,
 		buffer:       make([]byte, bufferSize),
+		layout:       known,
 		pendingSizes: map[string]int64{},
+		missing:      slices.Clone(requiredDatabases),
 	}
 	for {
 		header, err := reader.next()
@@ -122,7 +148,34 @@ func (a Archive) Extract(ctx context.Context, dir string, space DiskSpace) (Extr
 	if x.layout == nil {
 		return Extracted{}, reader.noDatabaseError()
 	}
+	if problem := x.whyIncomplete(); problem != "" {
+		return Extracted{}, fault.New(fault.Config, "the snapshot from %s has %s", reader.source.safeURL, problem).
+			WithAdvice("use an archive of one node's whole data directory; tar -h stores the files behind a symbolic link")
+	}
 	return x.Extracted, nil
+}
+
+// whyIncomplete describes what the archive has or lacks, if it is not certain to hold one node's complete data.
+func (x *extraction) whyIncomplete() string {
+	if x.rival != nil {
+		return fmt.Sprintf("two data directories, %.100q and %.100q", x.layout, x.rival)
+	}
+	for _, link := range x.links {
+		if dest := x.layout.targetPath(link + "/file"); isRequired(dest) {
+			return fmt.Sprintf("%.100q as a symbolic link, without its files", link)
+		}
+	}
+	if len(x.missing) > 0 {
+		return "no " + x.missing[0]
+	}
+	return ""
+}
+
+// isRequired reports whether a path in a node's home is in a database or a directory of contracts, without which the node cannot
+// execute blocks.
+func isRequired(dest string) bool {
+	topEntry, _, _ := strings.Cut(strings.TrimPrefix(dest, "data/"), "/")
+	return IsExtraChainDir(topEntry) || slices.Contains(requiredDatabases, "data/"+topEntry)
 }
 
 // extraction is the state of one call of Extract.
@@ -135,6 +188,9 @@ type extraction struct {
 	lastCreatedDir string           // the directory that the method write has created most recently
 	layout         *layout          // nil until the first database has been read
 	pendingSizes   map[string]int64 // sizes of the files in pendingDir, by name
+	rival          *layout          // another directory with databases that may be the real data directory
+	missing        []string         // the requiredDatabases of which no file has been read
+	links          []string         // the first symbolic links that may be chain data
 }
 
 // sizeOnDisk rounds a file's size up to whole blocks.
@@ -142,19 +198,19 @@ func sizeOnDisk(size int64) int64 { return (size + blockSize - 1) / blockSize * 
 
 // destination returns where an entry is written, relative to x.dir. It is empty if the entry is skipped.
 func (x *extraction) destination(header *tar.Header) (dest string, err error) {
-	name := path.Clean(header.Name)
+	name := cleanPath(header.Name)
 	if header.Typeflag == tar.TypeDir || header.Typeflag == tar.TypeXGlobalHeader {
 		return "", nil
 	}
 	if header.Typeflag != tar.TypeReg && header.Typeflag != tar.TypeGNUSparse && header.Typeflag != tar.TypeLink {
+		if header.Typeflag == tar.TypeSymlink && mayBeChainData(name) && len(x.links) < maxLinks {
+			x.links = append(x.links, name)
+		}
 		x.recordSkipped(name)
 		return "", nil
 	}
-	if x.layout == nil {
-		x.layout = layoutOf(name)
-		if x.layout != nil {
-			err = x.movePendingFiles()
-		}
+	if found := layoutOf(name); found != nil {
+		err = x.considerLayout(*found)
 	}
 	dest = x.targetPath(name)
 	switch {
@@ -165,7 +221,24 @@ func (x *extraction) destination(header *tar.Header) (dest string, err error) {
 	}
 	x.Backends.DetectFromFile(dest)
 	x.recordExtraDir(dest)
+	x.missing = slices.DeleteFunc(x.missing, func(database string) bool { return strings.HasPrefix(dest+"/", database+"/") })
 	return dest, err
+}
+
+// considerLayout takes note of a directory with databases.
+func (x *extraction) considerLayout(found layout) error {
+	if x.layout == nil {
+		x.layout = &found
+		return x.movePendingFiles()
+	}
+	switch keeps, yields := x.layout.outranks(found), found.outranks(*x.layout); {
+	case found == *x.layout, keeps && !yields:
+	case yields && !keeps:
+		return &laterDataError{found}
+	default: // a later directory may still outrank both
+		x.rival = &found
+	}
+	return nil
 }
 
 // recordExtraDir sets ExtraDir if a file is in a directory with chain data next to the data directory.
@@ -277,7 +350,7 @@ func (x *extraction) write(header *tar.Header, file string, content io.Reader) e
 		x.lastCreatedDir = parent
 	}
 	if header.Typeflag == tar.TypeLink {
-		target := x.targetPath(path.Clean(header.Linkname))
+		target := x.targetPath(cleanPath(header.Linkname))
 		if target == "" {
 			return fmt.Errorf("%q is a hard link to %q, which is not chain data", header.Name, header.Linkname)
 		}

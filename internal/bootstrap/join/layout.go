@@ -14,6 +14,9 @@ import (
 // dataDirEntries are typical entries of a data directory. They show where that directory is in an archive.
 var dataDirEntries = []string{"application.db", "blockstore.db", "state.db", "tx_index.db", "evidence.db", "cs.wal"}
 
+// requiredDatabases are the databases without which a node cannot start from an archive.
+var requiredDatabases = []string{AppDB, StateDB, "data/blockstore.db"}
+
 // WorkDir is the subdirectory of the data directory that holds the temporary files for replacing the chain data. It is
 // used only if the data directory is a separate mount.
 const WorkDir = "rollcall-resync"
@@ -47,6 +50,9 @@ func isExcludedDir(name string) bool {
 		strings.HasPrefix(name, "data-backup") || strings.HasPrefix(name, "keyring")
 }
 
+// cleanPath normalizes a path in an archive. Like tar, it makes an absolute path relative.
+func cleanPath(name string) string { return strings.TrimPrefix(path.Clean(name), "/") }
+
 // mayBeChainData reports whether a cleaned path in an archive can be chain data, whatever the archive's layout.
 func mayBeChainData(name string) bool {
 	return filepath.IsLocal(name) && !IsKeyFile(name) && !slices.ContainsFunc(strings.Split(path.Dir(name), "/"), isExcludedDir)
@@ -70,6 +76,20 @@ func layoutOf(name string) *layout {
 	return &layout{dataPrefix: strings.Join(append(parts[:i:i], ""), "/")}
 }
 
+// String returns the path of the data directory in the archive.
+func (l layout) String() string { return path.Clean(l.dataPrefix) }
+
+// outranks reports whether the databases of other look like a copy of those of l: they are below l's home or data directory,
+// as in backup/data, or their directory has another name, such as data.bak. If both layouts outrank each other, or neither
+// does, the archive is ambiguous.
+func (l layout) outranks(other layout) bool {
+	home, isNamedData := strings.CutSuffix("/"+l.dataPrefix, "/data/")
+	if !isNamedData {
+		return strings.HasPrefix(other.dataPrefix, l.dataPrefix)
+	}
+	return !strings.HasSuffix("/"+other.dataPrefix, "/data/") || strings.HasPrefix("/"+other.dataPrefix, home+"/")
+}
+
 // targetPath returns the destination of a cleaned path in an archive, relative to the node's home. It returns an empty
 // string for a file that must not be extracted, such as another node's keys or signing state.
 func (l layout) targetPath(name string) string {
@@ -90,7 +110,8 @@ func (l layout) targetPath(name string) string {
 		return ""
 	}
 	excluded := topEntry == "config" || strings.HasPrefix(topEntry, ".") || strings.HasSuffix(topEntry, ".db")
-	if excluded || !IsChainData(topEntry) {
+	isCopy := strings.HasPrefix(topEntry, "data") || layoutOf(name) != nil
+	if excluded || isCopy || !IsChainData(topEntry) {
 		return ""
 	}
 	return inHome

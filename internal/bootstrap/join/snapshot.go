@@ -9,7 +9,6 @@ import (
 	"errors"
 	"hash"
 	"io"
-	"path"
 
 	"github.com/klauspost/compress/zstd"
 
@@ -171,7 +170,7 @@ func CheckSnapshotURL(ctx context.Context, address string) error {
 		if header == nil {
 			return r.noDatabaseError()
 		}
-		if layoutOf(path.Clean(header.Name)) != nil {
+		if layoutOf(cleanPath(header.Name)) != nil {
 			break
 		}
 	}

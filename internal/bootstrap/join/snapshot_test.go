@@ -110,9 +110,9 @@ func extract(t *testing.T, a Archive, room DiskSpace) (map[string]string, Extrac
 func TestASnapshotBringsChainDataAndNoKeys(t *testing.T) {
 	t.Parallel()
 	whole := pack(t, "README", "x", "./data/state.db/1.ldb", "a", "data/state.db/2.ldb", "=> ./data/state.db/1.ldb", "wasm/code", "b", "ibc_08-wasm/code", "c",
-		"data/upgrade-info.json", "d", "data/blockstore.db/1.ldb", "e",
+		"data/upgrade-info.json", "d", "data/blockstore.db/1.ldb", "e", "data/application.db/1.ldb", "f",
 		"data/priv_validator_state.json", "x", "data/identity.json", "x", "data/released_key.json", "x", "data/x/node_key.json", "x", "config/config.toml", "x",
-		"cosmovisor/current/bin/d", "x", "keyring-test/a.info", "x", "../outside", "x", "data/../../outside", "x", "/data/root", "x", "data/link", "-> /")
+		"cosmovisor/current/bin/d", "x", "keyring-test/a.info", "x", "../outside", "x", "data/../../outside", "x", "/outside", "x", "lib/libwasmvm.so", "-> libwasmvm.so.2", "data/link", "-> /")
 	for _, format := range []string{"tar", "gzip", "zstd", "lz4"} {
 		t.Run(format, func(t *testing.T) {
 			t.Parallel()
@@ -124,6 +124,7 @@ func TestASnapshotBringsChainDataAndNoKeys(t *testing.T) {
 			require.True(t, x.Complete)
 			require.Equal(t, map[string]string{
 				"data/state.db/1.ldb": "a", "data/state.db/2.ldb": "a", "wasm/code": "b", "ibc_08-wasm/code": "c", "data/upgrade-info.json": "d", "data/blockstore.db/1.ldb": "e",
+				"data/application.db/1.ldb": "f",
 			}, files)
 			require.EqualValues(t, len(body), read)
 			require.NoError(t, CheckSnapshotURL(t.Context(), a.URL))
@@ -133,23 +134,30 @@ func TestASnapshotBringsChainDataAndNoKeys(t *testing.T) {
 
 func TestTheLayoutIsDecidedOnceForAnArchive(t *testing.T) {
 	t.Parallel()
-	for name, scene := range map[string]struct{ entries, want, skipped []string }{
+	for name, scene := range map[string]struct {
+		dataDir                string
+		entries, want, skipped []string
+	}{
 		"made inside data": {
+			dataDir: "./",
 			entries: []string{"./wasm/early", "./snapshots/metadata.db/1", "./priv_validator_state.json", "./state.db/1", "./wasm/late"},
 			want:    []string{"data/wasm/early", "data/snapshots/metadata.db/1", "data/state.db/1", "data/wasm/late"},
 			skipped: []string{"priv_validator_state.json"},
 		},
 		"a top folder": {
-			entries: []string{".gaia/config/app.toml", ".gaia/wasm/early", ".gaia/data-backup-1/state.db/1", ".gaia/data/state.db/1", ".gaia/data/wasm/x", "other/data/state.db/2"},
+			dataDir: ".gaia/data/",
+			entries: []string{".gaia/config/app.toml", ".gaia/wasm/early", ".gaia/data-backup-1/state.db/1", ".gaia/data/state.db/1", ".gaia/data/wasm/x", "other/copy/state.db/2"},
 			want:    []string{"wasm/early", "data/state.db/1", "data/wasm/x"},
 			skipped: []string{".gaia/config", ".gaia/data-backup-1", "other"},
 		},
 		"a data directory with another name": {
+			dataDir: "snapshot-7/",
 			entries: []string{"README", "snapshot-7/wasm/x", "snapshot-7/application.db/1", "more/x"},
 			want:    []string{"data/wasm/x", "data/application.db/1"},
 			skipped: []string{"README", "more"},
 		},
 		"other directories": {
+			dataDir: "data/",
 			entries: []string{"old-data/x/data/state.db/1", "data/state.db/1", "files/x", "oracle/x", ".ssh/x", "config/app.toml", "resync.json"},
 			want:    []string{"data/state.db/1", "files/x", "oracle/x"},
 			skipped: []string{"old-data", ".ssh", "config", "resync.json"},
@@ -159,6 +167,9 @@ func TestTheLayoutIsDecidedOnceForAnArchive(t *testing.T) {
 		for _, entry := range scene.entries {
 			pairs = append(pairs, entry, "x")
 		}
+		for _, database := range []string{"application.db", "blockstore.db", "state.db"} {
+			pairs, scene.want = append(pairs, scene.dataDir+database+"/last", "x"), append(scene.want, "data/"+database+"/last")
+		}
 		a := Archive{URL: publish(t, pack(t, pairs...))}
 		files, x, err := extract(t, a, plenty)
 		require.NoError(t, err, name)
@@ -166,6 +177,61 @@ func TestTheLayoutIsDecidedOnceForAnArchive(t *testing.T) {
 		require.ElementsMatch(t, scene.skipped, x.Skipped, name)
 		require.EqualValues(t, len(files)*blockSize, x.Size, name)
 		require.NoError(t, CheckSnapshotURL(t.Context(), a.URL), name)
+	}
+}
+
+// databases returns the entries of a complete data directory, with a content that identifies that directory.
+func databases(dir, content string) []string {
+	return []string{dir + "application.db/1", content, dir + "blockstore.db/1", content, dir + "state.db/1", content}
+}
+
+func TestAnOldCopyIsNeverInstalledInPlaceOfTheData(t *testing.T) {
+	t.Parallel()
+	for name, entries := range map[string][]string{
+		"a copy before the data":       slices.Concat(databases(".c/data.bak/", "old"), []string{".c/wasm/1", "new"}, databases(".c/data/", "new")),
+		"two copies before the data":   slices.Concat(databases("a/", "old"), databases("b/", "old"), databases("data/", "new"), []string{"wasm/1", "new"}),
+		"a copy after the data":        slices.Concat([]string{"wasm/1", "new"}, databases("data/", "new"), databases("data.old/", "old")),
+		"a copy of a whole home":       slices.Concat(databases("backup/data/", "old"), databases("data/", "new"), []string{"wasm/1", "new"}),
+		"absolute paths, as of tar -P": slices.Concat(databases("/root/.c/data/", "new"), []string{"/root/.c/wasm/1", "new"}),
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			a := Archive{URL: publish(t, pack(t, entries...))}
+			files, x, err := extract(t, a, plenty)
+			require.NoError(t, err)
+			require.Equal(t, map[string]string{"data/application.db/1": "new", "data/blockstore.db/1": "new", "data/state.db/1": "new", "wasm/1": "new"}, files)
+			require.EqualValues(t, len(files)*blockSize, x.Size)
+			require.NoError(t, CheckSnapshotURL(t.Context(), a.URL))
+		})
+	}
+}
+
+func TestAnArchiveWithIncompleteOrAmbiguousDataIsRefused(t *testing.T) {
+	t.Parallel()
+	data := databases("data/", "x")
+	for name, c := range map[string]struct {
+		entries []string
+		want    string
+	}{
+		"no application database":     {data[2:], "has no data/application.db"},
+		"no blocks":                   {slices.Concat(data[:2], data[4:]), "has no data/blockstore.db"},
+		"a link in place of it":       {slices.Concat([]string{"data/application.db", "-> /mnt/application.db"}, data[2:]), `"data/application.db" as a symbolic link`},
+		"a link inside a database":    {slices.Concat(data, []string{"data/state.db/2", "-> /mnt/2"}), `"data/state.db/2" as a symbolic link`},
+		"a link to the contracts":     {slices.Concat([]string{"wasm", "-> /mnt/wasm"}, data), `"wasm" as a symbolic link`},
+		"only the copy is complete":   {slices.Concat(databases("data.bak/", "x"), data[2:]), "has no data/application.db"},
+		"the homes of two nodes":      {slices.Concat(databases("a/data/", "x"), databases("b/data/", "x")), `two data directories, "a/data" and "b/data"`},
+		"two copies with other names": {slices.Concat(databases("monday/", "x"), databases("friday/", "x")), `two data directories, "monday" and "friday"`},
+		"data at two levels":          {slices.Concat(databases("./", "x"), data), `two data directories, "." and "data"`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			// The previous data may be deleted for an archive that does not fit yet, so such an archive is refused too.
+			for _, room := range []DiskSpace{plenty, {FreeAfterDeletion: plenty.FreeAfterDeletion}} {
+				_, _, err := extract(t, Archive{URL: publish(t, pack(t, c.entries...))}, room)
+				require.ErrorContains(t, err, c.want)
+				require.Equal(t, fault.Config, fault.CodeOf(err))
+			}
+		})
 	}
 }
 
@@ -209,11 +275,11 @@ func TestBadArchivesAreRefused(t *testing.T) {
 func TestAnArchiveIsWrittenOnlyAsFarAsThereIsRoom(t *testing.T) {
 	t.Parallel()
 	large := strings.Repeat("x", 1<<20)
-	a := Archive{URL: publish(t, compress(t, "lz4", pack(t, "data/application.db/1", "a", "wasm/1", "b", "data/application.db/2", large, "data/state.db/1", "c")))}
+	a := Archive{URL: publish(t, compress(t, "lz4", pack(t, "data/application.db/1", "a", "wasm/1", "b", "data/application.db/2", large, "data/state.db/1", "c", "data/blockstore.db/1", "d")))}
 
 	files, x, err := extract(t, a, DiskSpace{FreeNow: 64 << 10, FreeAfterDeletion: 2 << 20})
 	require.NoError(t, err)
-	require.Equal(t, Extracted{Size: 1<<20 + 3*blockSize, HasStateDB: true, ExtraDir: "wasm"}, x)
+	require.Equal(t, Extracted{Size: 1<<20 + 4*blockSize, HasStateDB: true, ExtraDir: "wasm"}, x)
 	require.Equal(t, map[string]string{"data/state.db/1": "c"}, files, "the state database identifies the chain")
 
 	files, x, err = extract(t, a, DiskSpace{FreeAfterDeletion: 2 << 20})

@@ -95,6 +95,10 @@ func serveArchive(t *testing.T, source nodecases.Source) string {
 		mark = fatalText
 	}
 	writeFakeData(t, home, mark)
+	for _, database := range []string{"application.db", "blockstore.db"} {
+		require.NoError(t, os.MkdirAll(filepath.Join(home, "data", database), 0o700))
+		write(t, filepath.Join(home, "data", database, "LOCK"), "")
+	}
 	var archive bytes.Buffer
 	w := tar.NewWriter(&archive)
 	require.NoError(t, w.AddFS(os.DirFS(home)))

@@ -60,6 +60,7 @@ func fakeHome(t *testing.T, chainID string, height uint64, mark string) string {
 	require.NoError(t, db.Put([]byte("stateKey"), state, nil))
 	require.NoError(t, db.Close())
 	write(t, home, "data/application.db/mark", mark)
+	write(t, home, "data/blockstore.db/LOCK", "")
 	write(t, home, "wasm/mark", mark[:3])
 	write(t, home, statePath, signed)
 	return home
