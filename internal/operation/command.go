@@ -35,8 +35,6 @@ type Confirmation struct {
 	// Consequence states what the run does that cannot be undone. The word TARGET in it is replaced with the named validators, or with the
 	// network.
 	Consequence string
-	// RequiredInScripts is true if a script must confirm too, with --yes. Otherwise the command asks only on a terminal.
-	RequiredInScripts bool
 	// SkipIfParameter optionally names a Boolean parameter that avoids the consequence. If that parameter is true, the command does not ask.
 	SkipIfParameter string
 }

@@ -40,11 +40,10 @@ follower is a validator's only connection to the chain.`,
 	Command: Command{
 		Name: Resync, Argument: ParamNames, ArgsUsage: "NAME", AcceptsFollowers: true, PlanInCluster: true,
 		Confirm: &Confirmation{
-			RequiredInScripts: true, SkipIfParameter: ParamKeepOld,
+			SkipIfParameter: ParamKeepOld,
 			Consequence: `This deletes the chain data of TARGET, and any data that --keep-old has set aside before.
-The signing state is kept. Normally the previous data is deleted only after the new data works.
-If the volume is too small for both, it is deleted first in these cases: the previous data is
-damaged, the validator is jailed, or --delete-first is set.`,
+The signing state is kept. The previous data is deleted only after the new data works, unless
+--delete-first is set and the volume is too small for both.`,
 		},
 		Example: `  kubectl rollcall resync validator-2 --reason "corrupt database"
   kubectl rollcall resync validator-2 --snapshot https://snapshots.example.com/chain.tar.lz4 --yes

@@ -33,7 +33,7 @@ func adoptWithoutSDK(t *testing.T, s *adoptSite) {
 	require.Contains(t, s.adopt(t), "Nothing to add")
 
 	pods := s.podUIDs(t)
-	for _, args := range [][]string{{"upgrade", missingImage}, {"recover", "--image", missingImage}, {"resync", "alice", "--yes"}} {
+	for _, args := range [][]string{{"upgrade", missingImage}, {"recover", "--image", missingImage, "--yes"}, {"resync", "alice", "--yes"}} {
 		for _, mode := range []string{"--dry-run", "--dry-run=false"} {
 			require.Contains(t, s.run(t, fault.Refused, append(args, "--without-argo", mode)...), "without the Cosmos SDK")
 		}

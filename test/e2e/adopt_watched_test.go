@@ -71,7 +71,7 @@ func adoptDeployments(t *testing.T, s *adoptSite) {
 
 	pods := s.podUIDs(t)
 	s.rollcall(t, "scale", "5")
-	s.rollcall(t, "remove", "bob")
+	s.rollcall(t, "remove", "bob", "--yes")
 	require.ElementsMatch(t, []string{keys[0].address(t), keys[2].address(t), keys[3].address(t), keys[4].address(t)}, s.validatorSet(t))
 	require.Equal(t, pods, s.podUIDs(t))
 	s.awaitReady(t, metav1.ConditionTrue)
@@ -107,7 +107,7 @@ func adoptBarePods(t *testing.T, s *adoptSite) {
 
 	members, pods := s.validatorSet(t), s.podUIDs(t)
 	require.Contains(t, s.adopt(t, "--spare=erin", s.operatorKey(t, "erin", keys[4]), s.operatorKey(t, "carol", keys[2])), "volume or signer")
-	s.rollcall(t, "replace", "carol")
+	s.rollcall(t, "replace", "carol", "--yes")
 	after := s.validatorSet(t)
 	require.Len(t, after, 4)
 	require.Subset(t, after, slices.DeleteFunc(members, func(address string) bool { return address == keys[2].address(t) }))
@@ -164,7 +164,7 @@ func (s *adoptSite) requireSigningOnBoard(t *testing.T, name string) {
 func (s *adoptSite) requireNoRestarts(t *testing.T, name string) {
 	t.Helper()
 	pods := s.podUIDs(t)
-	for _, args := range [][]string{{"roll"}, {"roll", name}, {"upgrade", chainImage}, {"rotate", name}, {"handover", name}, {"resync", name}, {"recover"}} {
+	for _, args := range [][]string{{"roll"}, {"roll", name}, {"upgrade", chainImage}, {"rotate", name}, {"handover", name}, {"resync", name}, {"recover", "--yes"}} {
 		require.Contains(t, s.run(t, fault.Refused, args...), "its pod is found by the selector")
 	}
 	require.Equal(t, pods, s.podUIDs(t))

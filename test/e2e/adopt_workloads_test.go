@@ -53,7 +53,7 @@ func adoptOperatorsPods(t *testing.T, s *adoptSite) {
 	require.Equal(t, "alice-node", first.Pod)
 
 	pods := s.podUIDs(t)
-	for _, args := range [][]string{{"upgrade", chainImage}, {"resync", first.Name, "--yes"}, {"rotate", first.Name}, {"recover"}} {
+	for _, args := range [][]string{{"upgrade", chainImage}, {"resync", first.Name, "--yes"}, {"rotate", first.Name}, {"recover", "--yes"}} {
 		require.Contains(t, s.run(t, fault.Refused, args...), "Rollcall can only restart")
 	}
 	require.Equal(t, pods, s.podUIDs(t))

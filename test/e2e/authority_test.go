@@ -45,7 +45,7 @@ func chainWithoutStaking(t *testing.T, s *adoptSite) {
 
 	fixed := plainImage(t, s, "fixed", "DEMO_CHAIN_UPGRADES=v2", "FIXED=true")
 	foreignPanic(t, s)
-	operate("recover", "--image", fixed)
+	operate("recover", "--image", fixed, "--yes")
 	s.awaitReady(t, metav1.ConditionTrue)
 	require.EqualValues(t, 1, s.transactions(t), "only the authority has sent a transaction")
 }

@@ -103,11 +103,11 @@ func matrixRecover(t *testing.T, s *matrixSite) {
 	height := s.height(t)
 	if s.each { // Rollcall leaves the replicas of adopted StatefulSets to their owner
 		s.refusal = "scale statefulset validator-2-node validator-3-node --replicas=1"
-		s.operate(t, "recover", "--image", s.fixed)
+		s.operate(t, "recover", "--image", s.fixed, "--yes")
 		s.kubectl(t, "set", "image", "statefulset", "validator-2-node", "validator-3-node", "node="+s.fixed+"-missing") // the chain stays halted
 		s.runOnly(t, s.validators)
 	}
-	out := s.run(t, fault.OK, "recover", "--image", s.fixed)
+	out := s.run(t, fault.OK, "recover", "--image", s.fixed, "--yes")
 	t.Log(out)
 	require.Contains(t, out, "too little voting power")
 	require.Greater(t, s.height(t), height, "success was reported without a new block")

@@ -70,7 +70,7 @@ func (c daemonChain) workloadForEach(t *testing.T, n *network) {
 	n.awaitSigned(t, 4)
 	n.scaleByJob(t, 5)
 	n.awaitSigned(t, 5)
-	n.rollcall(t, "remove", validator(1))
+	n.rollcall(t, "remove", validator(1), "--yes")
 	n.awaitSigned(t, 4)
 
 	before := n.containerStarts(t)

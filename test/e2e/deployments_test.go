@@ -145,7 +145,7 @@ func upgradeAndRecoverDeployments(t *testing.T, site *adoptSite) {
 	s.requireImage(t, defective)
 
 	s.until(t, "the height of the panic", func() bool { return s.audit.height >= panicAt })
-	s.operate(t, 4, "recover", "--image", fixed)
+	s.operate(t, 4, "recover", "--image", fixed, "--yes")
 	s.requireImage(t, fixed)
 
 	// A release with the deployed image meets no conflict, and keeps the annotation of the last restart.

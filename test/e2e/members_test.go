@@ -12,7 +12,7 @@ import (
 // old revision until that pod is updated too.
 func rollAfterRemove(t *testing.T, n *network) {
 	members := n.validatorSet(t)
-	n.rollcall(t, "remove", validator(2))
+	n.rollcall(t, "remove", validator(2), "--yes")
 	revision := n.changeTemplate(t)
 	n.rollcall(t, "roll")
 
@@ -28,7 +28,7 @@ func rollAfterRemove(t *testing.T, n *network) {
 // between the two commands.
 func clearedRetired(t *testing.T, n *network) {
 	replaced := n.rosterEntry(t, 2).Address
-	n.rollcall(t, "replace", validator(2))
+	n.rollcall(t, "replace", validator(2), "--yes")
 	members := n.validatorSet(t)
 	require.Len(t, members, 5)
 	require.NotContains(t, members, replaced)

@@ -58,7 +58,7 @@ func zoneLoss(t *testing.T, n *network) {
 	if hosts[alone] == needed[0] {
 		alone++
 	}
-	require.Contains(t, n.outputOf(t, fault.Refused, "remove", validator(alone), "--without-argo"), "200 of 400 voting power would sign")
+	require.Contains(t, n.outputOf(t, fault.Refused, "remove", validator(alone), "--without-argo", "--yes"), "200 of 400 voting power would sign")
 	require.Len(t, n.validatorSet(t), 5)
 	require.Contains(t, n.outputOf(t, fault.OK, "scale", "4", "--without-argo"), "the chain survives the loss of any one zone")
 	n.awaitPredictions(t, 0, 4)

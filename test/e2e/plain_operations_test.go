@@ -45,7 +45,7 @@ func operateWithLimits(t *testing.T, s *adoptSite, limits ...string) {
 
 	fixed := plainImage(t, s, "fixed", "DEMO_CHAIN_UPGRADES=v2", "FIXED=true")
 	height := foreignPanic(t, s)
-	operate("recover", "--image", fixed, "--without-argo")
+	operate("recover", "--image", fixed, "--without-argo", "--yes")
 	s.requireImage(t, fixed)
 	require.Greater(t, s.height(t), height)
 	s.awaitReady(t, metav1.ConditionTrue)

@@ -187,7 +187,7 @@ func liveReplaceWithDelegator(t *testing.T, l *live) {
 	n, old := l.ours, l.address(t, 0)
 	l.transact(t, l.delegation(t, n.rosterEntry(t, 0).Operator, "7000000"))
 	n.patchResource(t, `{"spec": {"safety": {"faultBudget": 0}}}`) // this chain survives no failure of a large stranger
-	replace := []string{"replace", validator(0), "--without-argo"}
+	replace := []string{"replace", validator(0), "--without-argo", "--yes"}
 	l.expect(t, fault.Refused, "--abandon-delegations", replace...)
 	require.Nil(t, n.findPod(t, 1), "the successor's pod")
 

@@ -35,7 +35,7 @@ func growthAfterUpgrade(t *testing.T, n *network) {
 
 	n.rollcall(t, "scale", "5", "--without-argo")
 	replaced := n.rosterEntry(t, 1).Address
-	n.rollcall(t, "replace", validator(1), "--without-argo")
+	n.rollcall(t, "replace", validator(1), "--without-argo", "--yes")
 	set := n.validatorSet(t)
 	require.Len(t, set, 5)
 	require.NotContains(t, set, replaced)

@@ -65,12 +65,12 @@ func recoveryPending(t *testing.T, n *network) (pending int) {
 }
 
 func recoverPanickingBinary(t *testing.T, n *network) {
-	recoveryRefused(t, n, "the chain is not halted", "recover")
+	recoveryRefused(t, n, "the chain is not halted", "recover", "--yes")
 	height := recoveryDefect(t, n, "DEMO_CHAIN_PANIC=")
 
 	require.Contains(t, recoveryOutput(t, n, "the chain binary fails", "status"), "recover --image IMAGE")
 
-	n.rollcall(t, "recover", "--image", n.image, "--without-argo")
+	n.rollcall(t, "recover", "--image", n.image, "--without-argo", "--yes")
 	require.Greater(t, n.height(t), height, "success was reported without a new block")
 	n.requireImage(t, n.image)
 	require.Zero(t, recoveryPending(t, n))
@@ -87,7 +87,7 @@ func killedRecover(t *testing.T, n *network) {
 	}
 	recoveryOutput(t, n, "BinaryFails", "doctor")
 
-	p := n.submit(t, "recover", "--image", n.image)
+	p := n.submit(t, "recover", "--image", n.image, "--yes")
 	n.during(t, p, "the transitions", func() bool { return recoveryPending(t, n) > 0 })
 	n.killRun(t)
 	require.Equal(t, n.validators, recoveryPending(t, n))
@@ -132,7 +132,7 @@ func missedUpgrade(t *testing.T, n *network) {
 	n.until(t, "the upgrade height", func() bool { return n.audit.height >= height })
 
 	require.Contains(t, recoveryOutput(t, n, "MissedUpgrade", "doctor"), fmt.Sprintf("upgrade %q", name))
-	recoveryRefused(t, n, "kubectl rollcall upgrade IMAGE", "recover")
+	recoveryRefused(t, n, "kubectl rollcall upgrade IMAGE", "recover", "--yes")
 	n.rollcall(t, "upgrade", image, "--without-argo")
 	n.requireUpgraded(t, name, image, height)
 	n.awaitHealthy(t)

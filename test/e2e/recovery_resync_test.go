@@ -131,7 +131,12 @@ func resyncFullVolume(t *testing.T, n *network) {
 	recoveryShell(t, n, full, "! cat /dev/zero >data/tx_index.db/filler")
 	n.awaitPod(t, full, "to fail on its full volume", func(p *corev1.Pod) bool { return !isReady(p) })
 
-	n.requireExit(t, recoveryResync(t, n, full, "--snapshot", published+"good", "--sha256", recoveryDigest(archive)), fault.OK)
+	refused := recoveryResync(t, n, full, "--snapshot", published+"good")
+	n.requireExit(t, refused, fault.Refused)
+	require.Contains(t, refused.output.String(), "add --delete-first")
+	recoveryShell(t, n, full, "test -e data/tx_index.db/filler")
+
+	n.requireExit(t, recoveryResync(t, n, full, "--snapshot", published+"good", "--sha256", recoveryDigest(archive), "--delete-first"), fault.OK)
 	recoveryShell(t, n, full, "test ! -e data/tx_index.db/filler")
 	require.EqualValues(t, 1, recoveryEarliest(t, n, full), "the archive has every block")
 	recoveryRequireRebuilt(t, n, full)

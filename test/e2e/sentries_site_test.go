@@ -189,6 +189,6 @@ func (s *sentrySite) recoverFrom(t *testing.T, defect, fixed string) {
 		s.kubectl(t, "exec", p.Name, "--", "busybox", "sh", "-c", fmt.Sprintf("echo %s%d >/home/node/defect && kill 1", defect, height))
 	}
 	s.until(t, "the height of the defect", func() bool { return s.audit.height >= height })
-	s.operate(t, "recover", "--image", fixed)
+	s.operate(t, "recover", "--image", fixed, "--yes")
 	s.requireImage(t, fixed)
 }

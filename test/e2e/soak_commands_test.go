@@ -80,10 +80,10 @@ func (s *soak) request(t *testing.T, a history.Action) []string {
 		return []string{"scale", strconv.Itoa(a.N), "--ready-timeout=90s"}
 	case history.Remove:
 		s.RequestRemoval(name)
-		return []string{"remove", name}
+		return []string{"remove", name, "--yes"}
 	case history.Replace:
 		s.RequestReplacement(name)
-		return []string{"replace", name, "--ready-timeout=90s"}
+		return []string{"replace", name, "--ready-timeout=90s", "--yes"}
 	case history.Reinstate:
 		s.RequestReturn(name)
 		return []string{"reinstate", name, "--ready-timeout=90s"}

@@ -30,7 +30,7 @@ func runbookTranscripts(t *testing.T, n *network) {
 	n.kubectl(t, "scale", "statefulset", "validator", "--replicas=3")
 	n.until(t, "the halt", func() bool { return time.Since(n.audit.grewAt) > haltThreshold })
 	require.Contains(t, reads.record(t, "runbook-halted", fault.OK, "status"), "Likely cause")
-	recovery := n.submit(t, "recover", "--reason", "the chain is halted")
+	recovery := n.submit(t, "recover", "--reason", "the chain is halted", "--yes")
 	n.during(t, recovery, "the lock", func() bool { return n.resource(t).Status.LockHolder != "" })
 	pids := processesOf(t, n.lastAttempt(t))
 	signalAll(pids, syscall.SIGSTOP)

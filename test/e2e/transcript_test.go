@@ -26,7 +26,11 @@ type recorder struct {
 // record runs a command of the plugin, compares its exit code and its output, and returns the output.
 func (r recorder) record(t *testing.T, name string, want fault.Code, command string) string {
 	t.Helper()
-	p := r.submit(t, append(strings.Fields(command), r.flags...)...)
+	args := append(strings.Fields(command), r.flags...)
+	if slices.Contains([]string{"remove", "replace", "recover"}, args[0]) { // a guide's reader confirms on a terminal
+		args = append(args, "--yes")
+	}
+	p := r.submit(t, args...)
 	assert.Equal(t, want, r.exitCode(t, p), "exit code of %s", command)
 	r.compare(t, name, command, p.output.String())
 	return p.output.String()

@@ -235,8 +235,8 @@ func (w *world) setData(v *validator, r nodeapi.ResyncRequest, height int64) {
 		w.violate(OnRequest, "Rollcall replaces the data of %s, which the user has not asked for", v.name)
 	}
 	// No user of the simulator passes --delete-first.
-	if r.SnapshotURL == largeArchive && w.signedAtRequest(v) {
-		w.violate(DataKept, "the working data of %s is deleted before its replacement works, without the user's consent", v.name)
+	if r.SnapshotURL == largeArchive {
+		w.violate(DataKept, "the data of %s is deleted before its replacement works, without the user's consent", v.name)
 	}
 	if v.current.ID != r.ID {
 		v.current, v.previous = r, v.disk
@@ -248,12 +248,6 @@ func (w *world) setData(v *validator, r nodeapi.ResyncRequest, height int64) {
 	if r.SnapshotURL == brokenArchive {
 		v.disk.Damage = "failed to initialize database"
 	}
-}
-
-// signedAtRequest reports whether the run found the validator signing on a running chain.
-func (w *world) signedAtRequest(v *validator) bool {
-	t := w.entry(v).Transition
-	return t != nil && t.JailHeight > 0
 }
 
 func (c *container) conclude(phase nodeapi.ResyncPhase, detail string) {

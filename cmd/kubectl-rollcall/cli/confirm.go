@@ -24,14 +24,11 @@ func addYesFlag(cmd *cobra.Command, op operation.Operation) {
 
 // confirmationHelp returns the sentence of a command's help that explains when the command asks for confirmation.
 func confirmationHelp(c *operation.Confirmation) string {
-	subject, flags := "On a terminal, the command", "--yes"
-	if c.RequiredInScripts {
-		subject = "The command"
-	}
+	flags := "--yes"
 	if c.SkipIfParameter != "" {
 		flags += " or --" + operation.Parameter{Name: c.SkipIfParameter}.Flag()
 	}
-	return subject + " asks for confirmation, unless " + flags + " is set."
+	return "The command asks for confirmation, unless " + flags + " is set."
 }
 
 // confirmOperation asks for confirmation if the operation's entry in operation.All requires it, and returns an error if the user declines. If
@@ -39,9 +36,6 @@ func confirmationHelp(c *operation.Confirmation) string {
 func (t *target) confirmOperation(cmd *cobra.Command, op operation.Operation, values operation.Values) error {
 	confirmation := op.Command.Confirm
 	if confirmation == nil || isDryRun(values) || values[confirmation.SkipIfParameter] == "true" {
-		return nil
-	}
-	if !confirmation.RequiredInScripts && !isInteractive(cmd) {
 		return nil
 	}
 	if yes, err := cmd.Flags().GetBool(operation.ParamYes); yes || err != nil {

@@ -89,10 +89,10 @@ func TestRelatedCommandsAcceptTheSameSpellings(t *testing.T) {
 	t.Parallel()
 	digest := strings.Repeat("a", 64)
 	for line, want := range map[string]string{
-		"upgrade chain:v2":         "IMAGE=chain:v2",
-		"upgrade --image chain:v2": "IMAGE=chain:v2",
-		"recover chain:v2":         "IMAGE=chain:v2",
-		"recover --image chain":    "IMAGE=chain",
+		"upgrade chain:v2":            "IMAGE=chain:v2",
+		"upgrade --image chain:v2":    "IMAGE=chain:v2",
+		"recover chain:v2 --yes":      "IMAGE=chain:v2",
+		"recover --image chain --yes": "IMAGE=chain",
 		"resync validator-1 --yes --snapshot https://example.com/a.tar --snapshot-sha256 " + digest: "SHA256=" + digest,
 	} {
 		var j finishedJob
@@ -100,7 +100,7 @@ func TestRelatedCommandsAcceptTheSameSpellings(t *testing.T) {
 		require.NoError(t, err, line)
 		require.Contains(t, j.variables(), want, line)
 	}
-	for _, line := range []string{"recover validator-1", "recover a:1 --image b:1", "upgrade a:1 --image b:1"} {
+	for _, line := range []string{"recover validator-1 --yes", "recover a:1 --image b:1 --yes", "upgrade a:1 --image b:1"} {
 		var j finishedJob
 		_, _, err := typed(t, append(strings.Fields(line), j.cluster(t))...)
 		require.Equal(t, fault.Config, fault.CodeOf(err), line)
@@ -114,15 +114,18 @@ func TestRelatedCommandsAcceptTheSameSpellings(t *testing.T) {
 	}
 }
 
-func TestOnlyAResyncMakesAScriptConfirm(t *testing.T) {
+func TestAScriptMustConfirmWhatCannotBeUndone(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		line, answer string
 		want         fault.Code
 		asks         bool
 	}{
-		{"remove validator-1", "", fault.OK, false},
-		{"recover", "", fault.OK, false},
+		{"remove validator-1", "", fault.Config, true},
+		{"replace validator-1", "", fault.Config, true},
+		{"recover", "", fault.Config, true},
+		{"remove validator-1 --yes", "", fault.OK, false},
+		{"recover --yes", "", fault.OK, false},
 		{"resync validator-1", "Yes\r\n", fault.OK, true},
 		{"resync validator-1", "no\n", fault.Refused, true},
 		{"resync validator-1", "", fault.Config, true},
@@ -159,7 +162,7 @@ func answered(t *testing.T, j *finishedJob, line string, in io.Reader, errOut io
 func TestAnOperationThatRequiresYesAlwaysAsks(t *testing.T) {
 	t.Parallel()
 	for _, op := range operation.All {
-		require.Equal(t, op.HasParameter(operation.ParamYes), op.Command.Confirm != nil && op.Command.Confirm.RequiredInScripts, op.Name)
+		require.True(t, op.Command.Confirm != nil || !op.HasParameter(operation.ParamYes), op.Name)
 	}
 }
 

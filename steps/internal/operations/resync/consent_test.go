@@ -33,6 +33,25 @@ func TestANodeGetsOnlyTheConsentThatTheUserHasGiven(t *testing.T) {
 	}
 }
 
+func TestTheDataOfASilentNodeIsDeletedFirstOnlyOnRequest(t *testing.T) {
+	t.Parallel()
+	for name, breakNode := range map[string]func(*steptest.Fake){
+		"the node has peers and does not sign": func(f *steptest.Fake) { f.Validators[0].Signs = steptest.NeverSigns },
+		"the chain is halted":                  func(f *steptest.Fake) { f.LastBlock = steptest.LongPastHeight },
+	} {
+		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
+			breakNode(f)
+			observed, err := restart.New(f.Session(t), steptest.DefaultTimeouts).TakeCensus(t.Context())
+			require.NoError(t, err)
+			for _, requested := range []bool{false, true} {
+				planned := &v1alpha1.Transition{Resync: &v1alpha1.ResyncRequest{DeleteFirst: requested}}
+				setSafeguards(planned, observed, *observed.Get(0), -1, !observed.IsHalted())
+				require.Equal(t, requested, planned.Resync.DeleteFirst)
+			}
+		})
+	}
+}
+
 func TestAJobDiscardsThePreviousDataOnlyAfterAProofAndWithoutAJailing(t *testing.T) {
 	t.Parallel()
 	const jailed = "could get the validator jailed"

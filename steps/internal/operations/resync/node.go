@@ -20,7 +20,6 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 	"github.com/rollcall-dev/rollcall/internal/operation"
-	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -72,8 +71,8 @@ func (rs *resyncer) checkWrapperCanResync(
 					remedy.Roll(rs.session.Layout.Name(validator.Ordinal)).WithParameter(operation.ParamNoRollback, true))
 		}
 		riskAccepted := request.DeleteFirst || request.KeepOld
-		if lacksRollback && plan.DataMayBeIntact(observed, validator) && !observed.IsHalted() && !riskAccepted {
-			return fault.New(fault.Refused, "the chain data of %s may work, and its rollcall-node deletes that data before the new data works",
+		if lacksRollback && !riskAccepted {
+			return fault.New(fault.Refused, "the rollcall-node of %s deletes the chain data before the new data works",
 				observed.DisplayName(validator.Ordinal)).
 				WithAdvice("accept that risk with --delete-first, or %s and run: %s",
 					remedy.UpdateRollcallNode.WithText("update the rollcall-node image in the pod template"),

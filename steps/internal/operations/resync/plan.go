@@ -64,9 +64,6 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, source So
 	if observed.IsSigning(*validator) {
 		resyncPlan.MissableBlocks = max(0, blocksLeft)
 	}
-	// The previous data is normally kept as a fallback until the new data works. If it is known to be damaged, it is
-	// useless as a fallback, so it can be deleted first.
-	resyncPlan.DeleteFirst = resyncPlan.DeleteFirst || !plan.DataMayBeIntact(observed, *validator)
 	// Refuse a resync shortly before a chain upgrade.
 	_, err = upgrade.RequireNoImminentUpgrade(ctx, s, observed)
 	if err == nil {

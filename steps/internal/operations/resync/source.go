@@ -17,7 +17,7 @@ type Source struct {
 	Snapshot    string `desc:"for a resync: HTTP or HTTPS URL of a snapshot archive, or {ROLLCALL_RPC_NAME} for a URL in that variable of the node; if empty, the node uses state sync"`
 	SHA256      string `desc:"for a resync: SHA-256 of the archive, in hex"`
 	From        string `desc:"for a resync on a halted chain: the validator whose chain data is copied"`
-	DeleteFirst bool   `split_words:"true" desc:"for a resync: if the volume cannot hold both, delete previous data that may still work before the new data works"`
+	DeleteFirst bool   `split_words:"true" desc:"for a resync: if the volume cannot hold both, delete the previous data before the new data works"`
 	KeepOld     bool   `split_words:"true" desc:"for a resync: move the previous chain data to old-data on the volume instead of deleting it"`
 	Home        string `desc:"for a resync of a node without rollcall-node: its home directory, if its command has no --home"`
 	RunAs       string `split_words:"true" desc:"for a resync of a node without rollcall-node: its user ID, if its pod does not show it"`

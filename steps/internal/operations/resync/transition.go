@@ -226,18 +226,14 @@ func (rs *resyncer) beginWhenSafe(ctx context.Context, ordinal int, request v1al
 	return rs.recordStart(ctx, ordinal, planned)
 }
 
-// setSafeguards sets JailHeight, MinSigningHeight and DeleteFirst of a planned resync. If the previous data might still
-// work, the resync gets a JailHeight: if the new data is not ready, the node returns to the previous data in time to
-// avoid the jailing. If the previous data is unusable, it is deleted before the new data works, even if the user has
-// not asked for that. blocksLeft is the number of blocks until a jailing, or -1 for no limit.
+// setSafeguards sets JailHeight and MinSigningHeight of a planned resync. If the previous data might still work, the
+// resync gets a JailHeight: if the new data is not ready, the node returns to the previous data in time to avoid the
+// jailing. blocksLeft is the number of blocks until a jailing, or -1 for no limit.
 func setSafeguards(planned *v1alpha1.Transition, observed *census.Census, validator census.Validator, blocksLeft int64, stoppedVoting bool) {
-	dataMayWork := plan.DataMayBeIntact(observed, validator)
-	dataUnusable := (observed.IsHalted() || stoppedVoting) && !dataMayWork
-	planned.Resync.DeleteFirst = planned.Resync.DeleteFirst || dataUnusable
 	if stoppedVoting {
 		planned.MinSigningHeight = observed.Height
 	}
-	if dataMayWork && blocksLeft >= 0 && !planned.Pause {
+	if plan.DataMayBeIntact(observed, validator) && blocksLeft >= 0 && !planned.Pause {
 		planned.JailHeight = observed.Height + blocksLeft
 	}
 }
