@@ -88,7 +88,7 @@ func FindVolumeDeletionRisk(claim *corev1.PersistentVolumeClaim, set *appsv1.Sta
 		return edit.Kubectl("PersistentVolumeClaim", claim, "annotate --overwrite persistentvolumeclaim %s %s", claim.Name, annotation)
 	}
 	if retentionPolicyDeletes(set, claim) {
-		return deletedBy("deleting or scaling down StatefulSet "+set.Name,
+		return deletedBy("deleting StatefulSet "+set.Name+", or scaling it down without Rollcall,",
 			edit.Patch("StatefulSet", set, `{"spec":{"persistentVolumeClaimRetentionPolicy":{"whenDeleted":"Retain","whenScaled":"Retain"}}}`))
 	}
 	if owners := claim.OwnerReferences; len(owners) > 0 {

@@ -6,6 +6,7 @@ package helperpod
 import (
 	"encoding/json"
 	"maps"
+	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
@@ -57,6 +58,16 @@ func (s Settings) apply(meta *metav1.ObjectMeta, spec *corev1.PodSpec, resources
 	for i := 0; resources != nil && i < len(spec.Containers); i++ {
 		spec.Containers[i].Resources = *resources
 	}
+}
+
+// RollcallImage returns the image of Rollcall's container in one of its pods.
+func RollcallImage(pod *corev1.Pod) (string, error) {
+	for _, container := range pod.Spec.Containers {
+		if slices.ContainsFunc(container.Env, func(e corev1.EnvVar) bool { return e.Name == "ROLLCALL_POD" }) {
+			return container.Image, nil
+		}
+	}
+	return "", fault.New(fault.Config, "pod %s has no container of Rollcall", pod.Name)
 }
 
 func merged(base, overrides map[string]string) map[string]string {

@@ -13,7 +13,6 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
-	"github.com/rollcall-dev/rollcall/internal/remedy/edit"
 )
 
 // A resync replaces a node's chain data from an archive. This file checks whether the node's workload allows a Job to
@@ -54,7 +53,7 @@ func PlanWithDefaults(ctx context.Context, clients *kube.Clients, states *worklo
 
 // CheckScaleToZero returns an error if the workload of a chain node cannot be scaled to zero while the Job runs.
 func CheckScaleToZero(states *workload.NodeStates, ordinal int, set *appsv1.StatefulSet) error {
-	switch retention := set.Spec.PersistentVolumeClaimRetentionPolicy; {
+	switch {
 	case states.ByOrdinal[ordinal].RestartBlocker != nil:
 		return states.ByOrdinal[ordinal].RestartBlocker
 	case states.SharesStatefulSet(ordinal):
@@ -63,12 +62,8 @@ func CheckScaleToZero(states *workload.NodeStates, ordinal int, set *appsv1.Stat
 			WithAdvice("give each node a StatefulSet of its own")
 	case states.ByOrdinal[ordinal].Controller != "":
 		return workload.OperatorOwnedError(set.Name, states.ByOrdinal[ordinal].Controller)
-	case retention != nil && retention.WhenScaled == appsv1.DeletePersistentVolumeClaimRetentionPolicyType &&
-		len(set.Spec.VolumeClaimTemplates) > 0:
-		return fault.New(fault.Refused, "%s would delete its claims, and with them the signing state, when a resync stops its pod", workloadDisplayName(set)).
-			WithAdvice("retain the claims: %s", edit.Patch("StatefulSet", set, `{"spec":{"persistentVolumeClaimRetentionPolicy":{"whenScaled":"Retain"}}}`))
 	}
-	return nil
+	return states.CheckClaimsKept(ordinal)
 }
 
 // CompleteRequest adds the home directory, the user ID and the Kubernetes node to a user's request. pod is the chain

@@ -8,7 +8,6 @@ package restorejob
 
 import (
 	"cmp"
-	"slices"
 	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -20,6 +19,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/helperpod"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 )
 
@@ -56,11 +56,9 @@ func New(set *appsv1.StatefulSet, rollcallPod *corev1.Pod, userRequest v1alpha1.
 	if err != nil {
 		return nil, err
 	}
-	i := slices.IndexFunc(rollcallPod.Spec.Containers, func(container corev1.Container) bool {
-		return slices.ContainsFunc(container.Env, func(e corev1.EnvVar) bool { return e.Name == "ROLLCALL_POD" })
-	})
-	if i < 0 {
-		return nil, fault.New(fault.Config, "pod %s has no container of Rollcall", rollcallPod.Name)
+	image, err := helperpod.RollcallImage(rollcallPod)
+	if err != nil {
+		return nil, err
 	}
 	jobInput.MountsDataDirOnly, jobInput.CheckOwner = volumes.dataOnly, userRequest.RunAsUser != nil
 	volumes.add(corev1.VolumeMount{Name: caConfigMap, MountPath: caDir, ReadOnly: true}, corev1.VolumeSource{
@@ -70,7 +68,7 @@ func New(set *appsv1.StatefulSet, rollcallPod *corev1.Pod, userRequest v1alpha1.
 	pod.RestartPolicy, pod.AutomountServiceAccountToken, pod.EnableServiceLinks = corev1.RestartPolicyNever, new(false), new(false)
 	pod.SecurityContext, pod.ImagePullSecrets, pod.Volumes = set.Spec.Template.Spec.SecurityContext, rollcallPod.Spec.ImagePullSecrets, volumes.volumes
 	pod.Containers = []corev1.Container{{
-		Name: "restore", Image: rollcallPod.Spec.Containers[i].Image, Command: []string{"rollcall", Command, userRequest.Home},
+		Name: "restore", Image: image, Command: []string{"rollcall", Command, userRequest.Home},
 		Env: environment(jobInput, userRequest.From != ""),
 		EnvFrom: []corev1.EnvFromSource{
 			{

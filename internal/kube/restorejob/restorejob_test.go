@@ -202,6 +202,6 @@ func TestAStatefulSetThatDeletesItsClaimsIsNotStopped(t *testing.T) {
 	t.Parallel()
 	set := statefulSet()
 	require.NoError(t, restorejob.CheckScaleToZero(&workload.NodeStates{}, 0, set))
-	set.Spec.PersistentVolumeClaimRetentionPolicy = &appsv1.StatefulSetPersistentVolumeClaimRetentionPolicy{WhenScaled: "Delete"}
-	require.ErrorContains(t, restorejob.CheckScaleToZero(&workload.NodeStates{}, 0, set), "would delete its claims")
+	byFlux := workload.NodeState{Settings: workload.Settings{DeletesClaimsWhenScaled: true, GitOps: workload.GitOpsState{Tool: "Flux"}}}
+	require.ErrorContains(t, restorejob.CheckScaleToZero(&workload.NodeStates{ByOrdinal: map[int]workload.NodeState{0: byFlux}}, 0, set), "would delete its claims")
 }

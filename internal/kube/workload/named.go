@@ -95,7 +95,7 @@ func (w *namedWorkloads) ScaleTo(ctx context.Context, desired roster.Ordinals, a
 	if w.copySource == "" {
 		return false, nil
 	}
-	err = w.forEachChange(ctx, desired, func(name string, replicas int, toCreate *appsv1.StatefulSet) error {
+	err = w.forEachChange(ctx, desired, func(name string, replicas int, _, toCreate *appsv1.StatefulSet) error {
 		applied := true
 		var err error
 		if toCreate != nil {
@@ -114,9 +114,9 @@ func (w *namedWorkloads) DryRunScale(ctx context.Context, desired roster.Ordinal
 	if w.copySource == "" {
 		return nil
 	}
-	return w.forEachChange(ctx, desired, func(name string, replicas int, toCreate *appsv1.StatefulSet) error {
+	return w.forEachChange(ctx, desired, func(name string, replicas int, existing, toCreate *appsv1.StatefulSet) error {
 		if toCreate == nil {
-			return w.set(name).dryRunScale(ctx, replicas)
+			return w.set(name).dryRunScale(ctx, existing, replicas)
 		}
 		return kube.RetryIdempotentWrite(ctx, func() error {
 			_, err := w.clients.Kube.AppsV1().StatefulSets(w.clients.Namespace).
@@ -131,10 +131,10 @@ func (w *namedWorkloads) set(name string) *statefulSet {
 }
 
 // forEachChange calls apply for each StatefulSet that differs from the desired state, which is one replica for the
-// validators in desired and none for the others. It passes the desired replicas and, if the StatefulSet does not exist,
+// validators in desired and none for the others. It passes the desired replicas, and the existing StatefulSet or else
 // the copy to create. It returns all errors joined.
 func (w *namedWorkloads) forEachChange(
-	ctx context.Context, desired roster.Ordinals, apply func(name string, replicas int, toCreate *appsv1.StatefulSet) error,
+	ctx context.Context, desired roster.Ordinals, apply func(name string, replicas int, existing, toCreate *appsv1.StatefulSet) error,
 ) error {
 	sets, err := listSets(ctx, w.clients)
 	if err != nil {
@@ -164,7 +164,7 @@ func (w *namedWorkloads) forEachChange(
 				continue
 			}
 		}
-		errs = append(errs, apply(name, replicas, toCreate))
+		errs = append(errs, apply(name, replicas, set, toCreate))
 	}
 	return errors.Join(errs...)
 }

@@ -15,7 +15,9 @@ type Settings struct {
 	Replicas   int
 	// VolumeClaimNames are the names of the volume claim templates.
 	VolumeClaimNames []string
-	MinReadySeconds  int32
+	// DeletesClaimsWhenScaled is true if Kubernetes deletes those claims with a pod that a scale-down removes.
+	DeletesClaimsWhenScaled bool
+	MinReadySeconds         int32
 	// PrunesRevisions is true if Kubernetes deletes a revision as soon as no pod uses it.
 	PrunesRevisions bool
 	GitOps          GitOpsState
@@ -25,7 +27,7 @@ func settingsOf(set *appsv1.StatefulSet) Settings {
 	limit := set.Spec.RevisionHistoryLimit
 	settings := Settings{
 		Controller: controllerOf(set), Replicas: Replicas(set), MinReadySeconds: set.Spec.MinReadySeconds,
-		PrunesRevisions: limit != nil && *limit == 0, GitOps: gitOpsOf(set),
+		PrunesRevisions: limit != nil && *limit == 0, GitOps: gitOpsOf(set), DeletesClaimsWhenScaled: deletesClaimsWhenScaled(set),
 	}
 	for i := range set.Spec.VolumeClaimTemplates {
 		settings.VolumeClaimNames = append(settings.VolumeClaimNames, set.Spec.VolumeClaimTemplates[i].Name)

@@ -147,7 +147,7 @@ func (w *SingleStatefulSet) DryRunScale(ctx context.Context, desired roster.Ordi
 	if err != nil {
 		return err
 	}
-	return w.dryRunScale(ctx, replicasFor(set, desired))
+	return w.dryRunScale(ctx, set, replicasFor(set, desired))
 }
 
 // LastSetReplicas returns the replica count that Rollcall has set last. ok is false if it has never set one.
@@ -239,6 +239,16 @@ func StartedAt(pod *corev1.Pod) (at time.Time) {
 	return at
 }
 
+// SetupTime returns how long a scheduled pod has waited for its volumes and its sandbox; 0 if that is unknown. After a restart
+// of a container, the condition may be that of a later sandbox.
+func SetupTime(pod *corev1.Pod) time.Duration {
+	scheduled, setUp := condition(pod, corev1.PodScheduled), condition(pod, corev1.PodReadyToStartContainers)
+	if scheduled.LastTransitionTime.IsZero() || setUp.Status != corev1.ConditionTrue || NodeContainerStatus(pod).RestartCount > 0 {
+		return 0
+	}
+	return setUp.LastTransitionTime.Sub(scheduled.LastTransitionTime.Time)
+}
+
 // Scale sets spec.replicas with a fencing token, and reports whether the value has changed. It records the count in
 // LastReplicasAnnotation, so that a later change by another writer can be detected.
 func (w *statefulSet) Scale(ctx context.Context, replicas int, token int64, check func(context.Context) error) (changed bool, err error) {
@@ -247,12 +257,13 @@ func (w *statefulSet) Scale(ctx context.Context, replicas int, token int64, chec
 
 // scale is Scale with a count that is computed from the current StatefulSet.
 func (w *statefulSet) scale(ctx context.Context, auth WriteAuth, desired func(*appsv1.StatefulSet) (replicas int)) (changed bool, err error) {
+	var retained bool
 	set, err := w.change(ctx, "scale", auth, func(set *appsv1.StatefulSet) (map[string]any, map[string]string) {
 		replicas := desired(set)
 		if lastSet, ok := LastSetReplicas(set); Replicas(set) == replicas && (!ok || lastSet == replicas) {
 			return nil, nil
 		}
-		changed = Replicas(set) != replicas
+		changed, retained = Replicas(set) != replicas, wouldDeleteClaims(set, replicas)
 		annotations := map[string]string{LastReplicasAnnotation: strconv.Itoa(replicas)}
 		if auth.holdGitOps {
 			annotations = withHold(annotations, set, "")
@@ -263,6 +274,9 @@ func (w *statefulSet) scale(ctx context.Context, auth WriteAuth, desired func(*a
 		return false, err
 	}
 	w.releaseReplicasOwnership(ctx, set, auth)
+	if retained {
+		w.releaseRetentionOwnership(ctx, set, auth)
+	}
 	return changed, nil
 }
 
@@ -277,6 +291,7 @@ func (w *statefulSet) change(
 		if owner := controllerOf(set); owner != "" && (spec["template"] != nil || scales) {
 			return nil, nil, OperatorOwnedError(w.name, owner)
 		}
+		retainClaims(set, spec)
 		return spec, annotations, nil
 	})
 }
@@ -304,8 +319,10 @@ func (w *statefulSet) releaseReplicasOwnership(ctx context.Context, set *appsv1.
 	})
 }
 
-func (w *statefulSet) dryRunScale(ctx context.Context, replicas int) error {
-	patch, err := json.Marshal(map[string]any{"spec": map[string]any{"replicas": replicas}})
+func (w *statefulSet) dryRunScale(ctx context.Context, set *appsv1.StatefulSet, replicas int) error {
+	spec := map[string]any{"replicas": replicas}
+	retainClaims(set, spec)
+	patch, err := json.Marshal(map[string]any{"spec": spec})
 	if err != nil {
 		return err
 	}
