@@ -15,6 +15,7 @@ import (
 	"text/tabwriter"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/inspector"
 	"github.com/rollcall-dev/rollcall/internal/kube/restorejob"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/internal/step/spool"
@@ -46,6 +47,8 @@ func realMain(args []string) int {
 	switch name {
 	case restorejob.Command:
 		return restoreVolume(rest)
+	case inspector.Command:
+		return inspectVolumes(rest)
 	case spool.Command:
 		return printLog(rest)
 	case "--list-steps":

@@ -136,6 +136,7 @@ type adoption struct {
 
 	workloads        *workload.NodeStates // the pods and workloads of the proposed network
 	checker          restartcheck.Checker
+	needsInspection  bool          // some pod does not show where its node keeps the data
 	recoveryHazards  hazard.Report // what would hinder an upgrade or a recovery
 	totalPower       int64
 	unpausedOrdinals []int // one node's ordinal for each StatefulSet whose rollout is not paused yet, but can be

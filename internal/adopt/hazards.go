@@ -82,15 +82,14 @@ func (a *adoption) checkRecoveryHazards(ctx context.Context) {
 // checkRestarts runs the checks that precede every restart, and warns about each node that might not start again.
 func (a *adoption) checkRestarts(ctx context.Context) {
 	workloads := a.workloads
+	a.needsInspection = a.checker.AnyNeedsInspection(ctx)
 	if workloads.IsCosmovisorUncertain(workloads.ExpectedValidators()) {
 		a.warn("a node sets DAEMON_NAME, but its command does not show Cosmovisor, so an upgrade without a new image raises an alert",
 			remedy.Text("if a script starts Cosmovisor, set spec.workload.cosmovisor to true after the adoption"))
 	}
 	for _, result := range a.checker.Report(ctx, restartcheck.PossibleRestarts(workloads, workloads.ExpectedNodes())) {
-		// An inconclusive check is reported only if it concerns the node's data. "kubectl rollcall doctor" lists the other inconclusive
-		// checks.
-		dataUnknown := result.Verdict == restartcheck.Unknown && result.Check == restartcheck.DataCheck
-		if result.Verdict >= restartcheck.Warning || dataUnknown {
+		// "kubectl rollcall doctor" lists the other inconclusive checks.
+		if result.Verdict >= restartcheck.Warning || result.NeedsInspection {
 			a.warn(result.Text(), result.Advice)
 		}
 	}

@@ -60,6 +60,7 @@ type Proposal struct {
 	clusters         []string
 	storedByCluster  map[string]*v1alpha1.ValidatorNetwork // each cluster's copy of the existing network
 	grant            rbac.Grant                            // the network's Role and RoleBinding
+	inspectionGrant  *rbac.Grant                           // nil if every pod shows where its node keeps the data
 	services         []*corev1.Service
 	earlierServices  []*corev1.Service // created by an earlier adoption
 	secrets          []*corev1.Secret
@@ -83,6 +84,9 @@ func (a *adoption) proposal() *Proposal {
 		secrets:          a.newSecrets,
 		edits:            a.edits,
 		unpausedOrdinals: a.unpausedOrdinals,
+	}
+	if a.needsInspection {
+		p.inspectionGrant = new(rbac.InspectionGrant(a.network, layout))
 	}
 	for _, cluster := range a.Clusters {
 		p.storedByCluster[cluster] = a.inventoryOf(cluster).networkNamed(a.Network)
@@ -136,6 +140,9 @@ func (p *Proposal) Changes() (lines []string) {
 		return nil
 	}
 	lines = append(lines, "apply Role and RoleBinding "+p.grant.Role.Name)
+	if p.inspectionGrant != nil {
+		lines = append(lines, "apply Role and RoleBinding "+p.inspectionGrant.Role.Name+", if you are a cluster administrator")
+	}
 	switch spec := p.Network.Spec; {
 	case p.existing == nil:
 		lines = append(lines, fmt.Sprintf("create ValidatorNetwork %s, with a count of %d and the drift policy %s",
@@ -164,6 +171,9 @@ func (p *Proposal) needsWrite(cluster string) bool {
 // nor the fields that only Rollcall's operations write.
 func (p *Proposal) Manifests() (all []*unstructured.Unstructured, err error) {
 	objects := []runtime.Object{p.grant.Role, p.grant.Binding}
+	if p.inspectionGrant != nil {
+		objects = append(objects, p.inspectionGrant.Role, p.inspectionGrant.Binding)
+	}
 	for _, s := range slices.Concat(p.earlierServices, p.services) {
 		objects = append(objects, s)
 	}
@@ -251,6 +261,11 @@ func (p *Proposal) writeSupportingObjects(ctx context.Context, cluster string, o
 		}
 		if _, err := core.Services(ns).Create(ctx, s, options); err != nil {
 			return explainAPIError(err, "create", "services", ns, s.Name)
+		}
+	}
+	if p.inspectionGrant != nil {
+		if err := p.inspectionGrant.Apply(ctx, clients, options.DryRun != nil); err != nil && !apierrors.IsForbidden(err) {
+			return err
 		}
 	}
 	return p.grant.Apply(ctx, clients, options.DryRun != nil)

@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -35,43 +36,45 @@ func visibleDataLoss(t *testing.T, s *scriptedSite) {
 	s.requireOnlyRestarted(t, pods, 3)
 }
 
-// The home is on the claim, which only a restart can show.
+// The home is on the claim, which only an inspection can show.
 func unknownHome(t *testing.T, s *scriptedSite) {
 	name, image := s.nextUpgrade(t)
 	height := s.planHalt(t, name)
 	assertDataUnknown(t, s, "upgrade", image)
 	s.upgrade(t, name, image, height)
-	s.assertCheck(t, dataCheck, doctor.OK)
 }
 
-func dataLossInRoll(t *testing.T, s *scriptedSite) {
-	loseData(t, s, fault.TimedOut, "roll")
-	s.awaitHealthy(t)
-}
-
-// The chain stays halted at the upgrade height, and three nodes keep its history.
-func dataLossInUpgrade(t *testing.T, s *scriptedSite) {
-	name, image := s.nextUpgrade(t)
-	s.planHalt(t, name)
-	loseData(t, s, fault.Refused, "upgrade", image) // the Job of an upgrade is retried, and must risk no second node
-	for _, u := range s.resource(t).Status.Upgrades {
-		assert.False(t, u.Applied, "upgrade %s is recorded as applied", u.Name)
-	}
-}
-
-// loseData requires that an operation stops at the first node, which starts again from the genesis.
-func loseData(t *testing.T, s *scriptedSite, code fault.Code, operation ...string) {
-	t.Helper()
+// The home is an emptyDir or in the container, and only the start script shows that.
+func hiddenDataLoss(t *testing.T, s *scriptedSite) {
+	const problem = "no persistent volume has a blockstore.db"
 	pods := s.allowOneRestart(t)
-	assertDataUnknown(t, s, operation...)
-	assert.Contains(t, s.operate(t, code, operation...), "lost its chain data")
-	s.assertCheck(t, dataCheck, doctor.Failed)
-	s.requireRefused(t, []string{"roll"})
-	require.Len(t, s.replaced(t, pods), 1)
+	assertDataUnknown(t, s, "roll")
+	assert.Contains(t, s.operate(t, fault.Refused, "roll"), problem)
+	s.assertCheck(t, dataCheck, doctor.Failed, problem)
+	name, image := s.nextUpgrade(t)
+	s.planUpgrade(t, name, distantUpgrade)
+	assert.Contains(t, s.operate(t, fault.Refused, "upgrade", image), problem)
+	s.cancelUpgrade(t)
+	require.Empty(t, s.replaced(t, pods))
+
+	s.kubectl(t, "annotate", "vnet", s.namespace, "rollcall.dev/accept-data-loss="+validator(3))
+	s.operate(t, fault.OK, "roll", validator(3))
+	s.awaitHealthy(t)
+	s.requireOnlyRestarted(t, pods, 3)
+}
+
+// The pods are restricted, hide their homes, and have ReadWriteOncePod claims that a scale-down would delete.
+func scaleDownKeepsTheClaim(t *testing.T, s *scriptedSite) {
+	s.kubectl(t, "label", "--overwrite", "namespace", s.namespace, "pod-security.kubernetes.io/enforce=restricted")
+	s.kubectl(t, "patch", "vnet", s.namespace, "--type=merge", "-p", `{"spec":{"safety":{"minValidators":3,"faultBudget":0}}}`)
+	assert.Contains(t, s.operate(t, fault.OK, "scale", "3"), "keys and volumes are kept")
+	s.kubectl(t, "wait", "--for=delete", "pod/"+validator(3), "--timeout=2m")
+	claim := s.kubectl(t, "get", "pvc", "data-"+validator(3), "-o", "jsonpath={.status.phase}{.metadata.ownerReferences}{.metadata.deletionTimestamp}")
+	require.Equal(t, "Bound", strings.TrimSpace(claim))
 }
 
 func assertDataUnknown(t *testing.T, s *scriptedSite, operation ...string) {
 	t.Helper()
-	assert.Contains(t, s.operate(t, fault.OK, append(operation, "--dry-run")...), "has not seen its data survive")
+	assert.Contains(t, s.operate(t, fault.OK, append(operation, "--dry-run")...), "inspects the volumes")
 	s.assertCheck(t, dataCheck, doctor.Unknown)
 }

@@ -156,6 +156,7 @@ func recoveryScenarios() []scenario.Group {
 }
 
 func adoptionScenarios() []scenario.Group {
+	deletedClaims := []string{"whenScaled=Delete", "accessMode=ReadWriteOncePod", "restricted=true", "home=/claim/home", "claimPath=/claim"}
 	dataRoll := []string{claimBesideHome, "env.DAEMON_NAME=demo-chain", "livenessProbe.tcpSocket.port=rpc", "livenessProbe.initialDelaySeconds=60"}
 	return []scenario.Group{
 		on(oneNode, chart("release"), row("adopt-helm-releases", gate, "adopt", adoptHelmReleases)),
@@ -192,12 +193,14 @@ func adoptionScenarios() []scenario.Group {
 			row("moved-tag", extended, "mistakes roll", movedTag)),
 		on(oneNode, scriptedChart(scriptedOptions{name: "data-refusal", values: []string{claimBesideHome}}),
 			row("visible-data-loss", extended, "mistakes", visibleDataLoss)),
-		on(oneNode, scriptedChart(scriptedOptions{name: "data-upgrade", hidden: true, values: []string{claimBesideHome}}),
-			row("data-loss-in-upgrade", extended, "mistakes upgrade", dataLossInUpgrade)),
+		on(oneNode, scriptedChart(scriptedOptions{name: "data-scratch", hidden: true, values: []string{"scratchHome=true", "claimPath=" + scriptedHome + "/snapshots"}}),
+			row("home-on-empty-dir", extended, "mistakes roll upgrade", hiddenDataLoss)),
+		on(oneNode, scriptedChart(scriptedOptions{name: "data-claims", hidden: true, values: deletedClaims}),
+			row("scale-down-keeps-claim", extended, "mistakes", scaleDownKeepsTheClaim).Final()),
 		on(oneNode, scriptedChart(scriptedOptions{name: "data-roll", hidden: true, values: dataRoll}),
 			row("short-probe", extended, "mistakes", shortProbe),
 			row("daemon-name-without-cosmovisor", extended, "mistakes upgrade", daemonNameWithoutCosmovisor),
-			row("data-loss-in-roll", extended, "mistakes roll", dataLossInRoll)),
+			row("home-in-container", extended, "mistakes roll", hiddenDataLoss)),
 	}
 }
 

@@ -83,7 +83,7 @@ func (s *Setup) set(property string) bool {
 	switch property {
 	case string(Star), string(Line), string(PodNames):
 		s.Topology = Topology(property)
-	case string(HiddenHome), string(WrongMount), string(HiddenWrongMount):
+	case string(HiddenHome), string(WrongMount), string(HiddenWrongMount), string(ResettingScript):
 		s.Storage = Storage(property)
 	case string(SentriesTogether), string(SentriesApart), string(SentriesAsReplicas):
 		s.Sentries = Sentries(property)

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"strings"
 	"time"
@@ -10,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
+	"github.com/rollcall-dev/rollcall/internal/kube/inspector"
 	"github.com/rollcall-dev/rollcall/test/history"
 	"github.com/rollcall-dev/rollcall/test/sim/chainmodel"
 	"github.com/rollcall-dev/rollcall/test/sim/cluster"
@@ -72,8 +74,8 @@ func (w *world) lacksEnv(v *validator, p *corev1.Pod) bool {
 	return pruned
 }
 
-// loseEphemeralData empties a home that is not on the claim. Rollcall may find that out with one node,
-// unless the pod's spec shows it.
+// loseEphemeralData empties a home that does not outlive its pod. Rollcall may find that out with one node
+// only if the start script empties a claim, which no inspection shows.
 func (w *world) loseEphemeralData(v *validator) {
 	if !w.Storage.Ephemeral() || v.container == nil {
 		return
@@ -82,10 +84,27 @@ func (w *world) loseEphemeralData(v *validator) {
 	w.tracef("%s starts without its data", v.name)
 	if v.byRollcall {
 		w.erased = cmp.Or(w.erased, v)
-		if w.erased != v || w.Storage == history.WrongMount {
+		if w.erased != v || w.Storage != history.ResettingScript {
 			w.violate(DataKept, "Rollcall has erased the data of %s", v.name)
 		}
 	}
+}
+
+// RunEphemeral implements cluster.Runtime, as a model of the inspection of a pod's volumes.
+func (w *world) RunEphemeral(*corev1.Pod, corev1.EphemeralContainer) string {
+	var result inspector.Result
+	if w.Storage == history.WrongMount || w.Storage == history.HiddenWrongMount {
+		result.Problem = "no persistent volume has a blockstore.db"
+	}
+	message, err := json.Marshal(result)
+	w.must(err)
+	return string(message)
+}
+
+// onlyInspects reports whether a write only adds an inspection to a pod, which needs no lock.
+func onlyInspects(write cluster.Write) bool {
+	var patch mergePatch
+	return write.Resource == cluster.Pods && json.Unmarshal(write.Patch, &patch) == nil && patch.field() == "spec.ephemeralContainers"
 }
 
 // handshakeLine is what CometBFT logs about its data at the start.
@@ -107,8 +126,10 @@ func (w *world) mountVolumes() bool {
 	if w.Storage == history.WrongMount || w.network().Annotations[restartcheck.AcceptDataLossAnnotation] != "" {
 		return false
 	}
-	if w.erased != nil {
+	if w.Storage.Ephemeral() {
 		w.Storage = history.HiddenHome
+	}
+	if w.erased != nil {
 		w.restoreBackup(w.erased)
 	}
 	w.patch(cluster.Networks, networkName, cluster.Options{Manager: "kubectl-annotate"}, `{"metadata":{"annotations":{%q:%q}}}`, restartcheck.AcceptDataLossAnnotation, strings.Join(w.names, ","))

@@ -26,15 +26,16 @@ var (
 )
 
 var _ = addScenarios(map[string]history.History{
-	"one-node-first":   scenario(storedIn(history.HiddenWrongMount), on(history.Upgrade, 0)),
+	"one-node-first":   scenario(storedIn(history.ResettingScript), on(history.Upgrade, 0)),
+	"inspect-volumes":  scenario(storedIn(history.HiddenWrongMount), on(history.Roll, 0)),
 	"pruned-reference": scenario(pruning, on(history.DeclareUpgrade, 0), on(history.EditTemplate, 0)),
 	"trial":            scenario(history.Setup{}, on(history.SetWrongProbe, 0), on(history.Roll, 0), on(history.Nothing, 0).after(5*time.Minute)),
 })
 
 // A refusal violates no invariant, so this test requires each outcome.
 func TestOrdinaryMistakes(t *testing.T) {
-	const lost = "has lost its chain data"
-	hidden, wrong := storedIn(history.HiddenHome), storedIn(history.HiddenWrongMount)
+	const lost, notOnClaim = "has lost its chain data", "would lose the chain data"
+	hidden, wrong, beside := storedIn(history.HiddenHome), storedIn(history.ResettingScript), storedIn(history.HiddenWrongMount)
 	for name, c := range map[string]struct {
 		history.History
 		code fault.Code
@@ -44,6 +45,10 @@ func TestOrdinaryMistakes(t *testing.T) {
 		"an upgrade with a hidden home":   {History: scenario(hidden, on(history.Upgrade, 0))},
 		"a retired node without keys":     {History: scenario(hidden, on(history.Remove, 2), on(history.DeleteSecret, 2), on(history.Upgrade, 0))},
 		"a recovery with a hidden home":   {History: scenario(hidden, panics, deploysFix)},
+		"a scale-down with a hidden home": {History: scenario(hidden, scaleTo(4))},
+		"a roll beside the claim":         {scenarios["inspect-volumes"], fault.Refused, notOnClaim},
+		"an upgrade beside the claim":     {scenario(beside, on(history.Upgrade, 0)), fault.Refused, notOnClaim},
+		"a removal beside the claim":      {scenario(beside, on(history.Remove, 4)), fault.Refused, notOnClaim},
 		"a roll that loses data":          {scenario(wrong, on(history.Roll, 0)), fault.TimedOut, lost},
 		"a roll after that loss":          {scenario(wrong, on(history.Roll, 0), on(history.Roll, 0).after(time.Minute)), fault.Refused, lost},
 		"an upgrade that loses data":      {scenarios["one-node-first"], fault.TimedOut, lost},
@@ -67,7 +72,7 @@ func TestOrdinaryMistakes(t *testing.T) {
 func TestAKilledRunRisksNoSecondNode(t *testing.T) {
 	for _, h := range []history.History{
 		scenarios["one-node-first"], scenario(storedIn(history.HiddenHome), on(history.Upgrade, 0)),
-		scenario(storedIn(history.HiddenWrongMount), on(history.Roll, 0)), scenario(storedIn(history.HiddenWrongMount), panics, deploysFix), scenarios["trial"],
+		scenario(storedIn(history.ResettingScript), on(history.Roll, 0)), scenario(storedIn(history.ResettingScript), panics, deploysFix), scenarios["trial"],
 	} {
 		h.Actions = slices.Clone(h.Actions)
 		last := &h.Actions[len(h.Actions)-1]

@@ -26,6 +26,8 @@ func (o *globalOptions) rbacCommand() *cobra.Command {
 		Short: "Print or apply the Role that gives Rollcall access to a network",
 		Long: `Prints a Role and a RoleBinding for Rollcall's ServiceAccounts. The Role names the
 network's StatefulSets, pods and Secrets. No installation file overwrites it.
+If a pod does not show where its node keeps the data, a second Role permits the inspection
+of its volumes. Only a cluster administrator can apply that Role.
 
 Apply it again after you add names to the network, raise spec.safety.maxValidators, or
 retire validators of a shared StatefulSet. With validators in several clusters, every member
@@ -44,19 +46,42 @@ needs the same objects, and --apply covers all of them.`,
 			if err != nil && (!fault.HasCode(err, fault.Config) || apierrors.IsForbidden(err)) {
 				return err
 			}
-			grant, out := rbac.NetworkGrant(validatorNetwork, layout), cmd.OutOrStdout()
-			if !apply {
-				text, err := grant.YAML()
-				if err == nil {
-					_, err = out.Write(text)
-				}
-				return err
+			grants := []rbac.Grant{rbac.NetworkGrant(validatorNetwork, layout)}
+			// The first Role is also needed before the workloads exist, so an error only omits the second.
+			states, err := workload.NewAllowingUnreadable(session.Clients, validatorNetwork).List(cmd.Context())
+			if err == nil && session.RestartChecker(states).AnyNeedsInspection(cmd.Context()) {
+				grants = append(grants, rbac.InspectionGrant(validatorNetwork, layout))
 			}
-			return applyGrant(cmd.Context(), out, session.Clients, grant, rbac.ClustersNeedingRole(validatorNetwork))
+			if !apply {
+				return printGrants(cmd.OutOrStdout(), grants)
+			}
+			for i, grant := range grants {
+				err := applyGrant(cmd.Context(), cmd.OutOrStdout(), session.Clients, grant, rbac.ClustersNeedingRole(validatorNetwork))
+				if i > 0 && apierrors.IsForbidden(err) {
+					fmt.Fprintf(cmd.ErrOrStderr(), "warning: only a cluster administrator can apply Role %s, without which runs refuse to delete the pods\n",
+						grant.Role.Name)
+				} else if err != nil {
+					return err
+				}
+			}
+			return nil
 		},
 	}
 	cmd.Flags().BoolVar(&apply, "apply", false, "apply the objects instead of printing them")
 	return cmd
+}
+
+func printGrants(out io.Writer, grants []rbac.Grant) error {
+	var documents []string
+	for _, grant := range grants {
+		text, err := grant.YAML()
+		if err != nil {
+			return err
+		}
+		documents = append(documents, string(text))
+	}
+	_, err := io.WriteString(out, strings.Join(documents, "---\n"))
+	return err
 }
 
 // applyGrant applies a network's Role and RoleBinding in each of its clusters. It continues after a failure: if one cluster is lost, Rollcall

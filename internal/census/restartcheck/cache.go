@@ -13,7 +13,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -30,14 +29,14 @@ const objectTTL = 2 * time.Second
 // maxCached limits the size of each cache, for long-running processes and networks with many StatefulSets.
 const maxCached = 64
 
-// Cache holds what the checks of one process have read and learned. The zero value is ready to use.
+// maxSettingsSize is the size above which an entry of a ConfigMap is taken for a genesis, and is not searched for settings.
+const maxSettingsSize = 256 << 10
+
+// Cache holds what the checks of one process have read. The zero value is ready to use.
 type Cache struct {
 	mutex     sync.Mutex
 	revisions map[string]*corev1.Pod // by cluster and revision name; never expires, because a revision does not change
 	objects   map[string]objectInfo  // by cluster, kind and name; expires after objectTTL
-	// storage records whether earlier restarts have kept the chain data. These records belong in the ValidatorNetwork's
-	// status.storage, and are kept here in case the installed CRD is too old to have that field.
-	storage map[string]v1alpha1.StorageStatus
 }
 
 // objectInfo is what is known about an object that a pod references. For a ConfigMap or a Secret, only the names of
@@ -49,6 +48,10 @@ type objectInfo struct {
 	// generatedFor is set if the command add-candidate, which prepares a new validator, has generated this Secret. It
 	// is the name of that validator.
 	generatedFor string
+	// mayRelocateData is true for a ConfigMap with a script or a setting that may keep data outside the data directory.
+	mayRelocateData bool
+	// namesDoubleSignSetting is true for a ConfigMap that has the text double_sign_check_height.
+	namesDoubleSignSetting bool
 }
 
 // load reads from one of the cache's maps while holding the mutex.
@@ -67,11 +70,6 @@ func store[V any](c *Cache, into *map[string]V, key string, value V) {
 		*into = map[string]V{}
 	}
 	(*into)[key] = value
-}
-
-// RememberStorageStatus keeps an entry of status.storage in memory, for use when the installed CRD cannot store it.
-func (c *Cache) RememberStorageStatus(record v1alpha1.StorageStatus) {
-	store(c, &c.storage, record.Layout, record)
 }
 
 // PodFromRevision returns the pod that a node's workload creates from a revision. An empty revision means the current
@@ -93,17 +91,18 @@ func (c Checker) PodFromRevision(ctx context.Context, ordinal int, revision stri
 	return pod, nil
 }
 
-func (in *checkInput) referencedObject(ctx context.Context, ref workload.Reference) (objectInfo, error) {
-	key := in.nodeState.Cluster + "/" + ref.String()
-	if info, found := load(in.Cache, &in.Cache.objects, key); found && time.Since(info.readAt) < objectTTL {
+func (c Checker) referencedObject(ctx context.Context, ordinal int, ref workload.Reference) (objectInfo, error) {
+	cluster := c.NodeStates.ByOrdinal[ordinal].Cluster
+	key := cluster + "/" + ref.String()
+	if info, found := load(c.Cache, &c.Cache.objects, key); found && time.Since(info.readAt) < objectTTL {
 		return info, nil
 	}
-	info, err := readObject(ctx, in.Clients.ForCluster(in.nodeState.Cluster), ref)
+	info, err := readObject(ctx, c.Clients.ForCluster(cluster), ref)
 	info.readAt, info.missing, info.forbidden = time.Now(), apierrors.IsNotFound(err), apierrors.IsForbidden(err)
 	if err != nil && !info.missing && !info.forbidden {
-		return info, kube.WrapAPIError(err, "get", strings.ToLower(ref.Kind)+"s", in.Clients.Namespace, ref.Name)
+		return info, kube.WrapAPIError(err, "get", strings.ToLower(ref.Kind)+"s", c.Clients.Namespace, ref.Name)
 	}
-	store(in.Cache, &in.Cache.objects, key, info)
+	store(c.Cache, &c.Cache.objects, key, info)
 	return info, nil
 }
 
@@ -114,7 +113,15 @@ func readObject(ctx context.Context, clients *kube.Clients, ref workload.Referen
 		if err != nil {
 			return objectInfo{}, err
 		}
-		return objectInfo{keys: slices.AppendSeq(slices.Collect(maps.Keys(configMap.Data)), maps.Keys(configMap.BinaryData))}, nil
+		info := objectInfo{keys: slices.AppendSeq(slices.Collect(maps.Keys(configMap.Data)), maps.Keys(configMap.BinaryData))}
+		for name, text := range configMap.Data {
+			if len(text) <= maxSettingsSize {
+				entry := name + "\n" + text // a file, or a variable whose name is the setting
+				info.mayRelocateData = info.mayRelocateData || dataRelocationPattern.MatchString(defaultLocationPattern.ReplaceAllString(entry, ""))
+				info.namesDoubleSignSetting = info.namesDoubleSignSetting || doubleSignSettingName.MatchString(entry)
+			}
+		}
+		return info, nil
 	case workload.KindSecret:
 		secret, err := api.Secrets(clients.Namespace).Get(ctx, ref.Name, options)
 		if err != nil {

@@ -8,13 +8,17 @@ import (
 	"slices"
 	"strings"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// This file checks that a chain node's data survives the replacement of its pod. A pod spec does not always show
-// this, so Rollcall also records in the ValidatorNetwork's status.storage whether the data has survived earlier
-// restarts with the same mounts.
+// This file checks that a chain node's data survives the replacement of its pod. The deletion must erase nothing, which the
+// pod's spec or an inspection shows. And the next pod must keep the data. No inspection shows what a start script will do, so
+// the ValidatorNetwork's status.storage records whether the data has survived earlier restarts with the same mounts.
 
 // AcceptDataLossAnnotation is set by a user on a ValidatorNetwork. It lists the nodes that Rollcall is allowed to
 // restart even if that loses their chain data.
@@ -46,16 +50,12 @@ func (l dataLocations) keepsDataBySpec() bool {
 }
 
 func (c Checker) dataLocationsOf(ctx context.Context, ordinal int, fromRevision, toRevision string) (dataLocations, error) {
-	before, err := c.PodFromRevision(ctx, ordinal, cmp.Or(fromRevision, toRevision))
+	from, err := c.storageOfRevision(ctx, ordinal, cmp.Or(fromRevision, toRevision))
 	if err != nil {
 		return dataLocations{}, err
 	}
-	after, err := c.PodFromRevision(ctx, ordinal, toRevision)
-	if err != nil {
-		return dataLocations{}, err
-	}
-	claims := c.NodeStates.ByOrdinal[ordinal].VolumeClaimNames
-	return dataLocations{storageOf(before, claims), storageOf(after, claims)}, nil
+	to, err := c.storageOfRevision(ctx, ordinal, toRevision)
+	return dataLocations{from, to}, err
 }
 
 // storageStatusOf returns what earlier restarts have shown about the same pair of data locations. The entry's Layout is
@@ -73,9 +73,7 @@ func (c Checker) storageStatusOf(locations dataLocations) v1alpha1.StorageStatus
 			return record
 		}
 	}
-	record, _ := load(c.Cache, &c.Cache.storage, layout)
-	record.Layout = layout
-	return record
+	return v1alpha1.StorageStatus{Layout: layout}
 }
 
 // StorageStatus returns the entry of status.storage that shows whether data has survived restarts between two
@@ -93,16 +91,46 @@ func (c Checker) StorageStatus(
 	return record, record.KeptSince != nil || locations.keepsDataBySpec() && record.LostBy == "", nil
 }
 
-// checkDataSurvives checks that the new pod finds the chain data and priv_validator_state.json. Evidence from an
-// earlier restart outweighs the pod spec, which shows neither symbolic links nor what a start script deletes.
+// checkDataSurvives checks that the chain data and priv_validator_state.json outlive the pod, and that the new pod finds them.
 func (in *checkInput) checkDataSurvives(ctx context.Context) (Result, error) {
-	if in.nodeState.Pod == nil {
+	if in.nodeState.Pod == nil || in.OnlyStops && hasNothingToLose(in.nodeState.Pod) {
 		return Result{}, nil
 	}
-	locations, err := in.dataLocationsOf(ctx, in.Ordinal, in.nodeState.PodRevision, in.Revision)
+	nextRevision := in.Revision
+	if in.OnlyStops {
+		nextRevision = in.nodeState.PodRevision
+	}
+	locations, err := in.dataLocationsOf(ctx, in.Ordinal, in.nodeState.PodRevision, nextRevision)
+	if fault.HasCode(err, fault.Config) { // a revision is unreadable, so only the running pod can be judged
+		locations = dataLocations{}
+		locations.from, err = in.storageOfRunningPod(ctx)
+	}
 	if err != nil {
 		return Result{}, err
 	}
+	result := in.checkLocations(locations)
+	if inspected := in.checkInspections(locations.from); result.Verdict != Refused && inspected.Verdict != OK {
+		result = inspected
+	}
+	if result.Verdict != OK && IsDataLossAccepted(in.Network, in.NodeStates.Layout.Name(in.Ordinal)) {
+		return Result{Verdict: Warning, Message: result.Message + "; the annotation " + AcceptDataLossAnnotation + " accepts a loss",
+			Advice: remedy.Text("remove the annotation after the restart")}, nil
+	}
+	return result, nil
+}
+
+func (in *checkInput) storageOfRunningPod(ctx context.Context) (storage, error) {
+	clients, name := in.Clients.ForCluster(in.nodeState.Cluster), in.nodeState.Pod.Name
+	pod, err := clients.Kube.CoreV1().Pods(clients.Namespace).Get(ctx, name, metav1.GetOptions{}) // a listed pod has no volumes
+	if err != nil {
+		return storage{}, kube.WrapAPIError(err, "get", "pods", clients.Namespace, name)
+	}
+	return in.storageOfPod(ctx, in.Ordinal, pod)
+}
+
+// checkLocations judges a restart by the specs and by earlier restarts. An earlier restart outweighs the specs, which show neither
+// symbolic links nor what a start script deletes.
+func (in *checkInput) checkLocations(locations dataLocations) Result {
 	name, sameLocation := in.NodeStates.Layout.Name(in.Ordinal), dataLocations{locations.from, locations.from}
 	// Suppose that the running pod keeps its data in an emptyDir, and that the new pod template mounts a persistent
 	// volume instead. The restart still loses the data, because nothing copies it to that volume. Another node may have
@@ -114,9 +142,11 @@ func (in *checkInput) checkDataSurvives(ctx context.Context) (Result, error) {
 	result := Result{Verdict: Refused, Advice: PersistDataAdvice(in.Network, name)}
 	switch lostBy := in.storageStatusOf(locations).LostBy; {
 	case in.isKnownToSurvive(locations):
-		return Result{}, nil
+		return Result{}
 	case locations.from.persistence == ephemeral:
 		result.Message = locations.from.problem + ", so a new pod loses the chain data and the signing state"
+	case in.OnlyStops:
+		return Result{}
 	case locations.to.persistence == ephemeral:
 		result.Message = "in the pending pod template, " + locations.to.problem
 		result.Advice = remedy.New("correct the mount or --home in the pod template, or accept the loss of the data: %s",
@@ -125,17 +155,11 @@ func (in *checkInput) checkDataSurvives(ctx context.Context) (Result, error) {
 		result.Message = lostBy + " has lost its chain data in a restart with the same mounts"
 		result.Advice = remedy.New("if that node was reset on purpose, only set the annotation; otherwise %s", result.Advice)
 	case locations.keepsDataBySpec():
-		return Result{}, nil
+		return Result{}
 	default:
-		result = Result{Verdict: Unknown, Advice: remedy.New("restart one node, which shows whether the data survives: %s", remedy.Roll(name)),
-			Message: "the pod's spec does not show that the node keeps its data directory, and Rollcall has not seen its data survive a restart"}
+		return Result{Verdict: Unknown, Message: "no restart has shown yet that a new pod keeps the data on its volume, so one node restarts first"}
 	}
-	if IsDataLossAccepted(in.Network, name) {
-		result.Verdict = Warning
-		result.Message += "; the annotation " + AcceptDataLossAnnotation + " accepts a loss"
-		result.Advice = remedy.Text("remove the annotation after the restart")
-	}
-	return result, nil
+	return result
 }
 
 // isKnownToSurvive reports whether an earlier restart with the same data locations shows that this pod's data survives.

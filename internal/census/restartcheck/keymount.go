@@ -116,7 +116,7 @@ func (in *checkInput) podFromPreviousRevision(ctx context.Context) (*corev1.Pod,
 func (in *checkInput) neededSecret(ctx context.Context, pod *corev1.Pod) (secret objectInfo, needed bool, _ error) {
 	layout := in.NodeStates.Layout
 	name := layout.SecretName(in.Ordinal)
-	secret, err := in.referencedObject(ctx, workload.Reference{Kind: workload.KindSecret, Name: name})
+	secret, err := in.referencedObject(ctx, in.Ordinal, workload.Reference{Kind: workload.KindSecret, Name: name})
 	if err != nil || secret.missing { // a different check reports a missing Secret
 		return secret, false, err
 	}

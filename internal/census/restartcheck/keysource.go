@@ -66,7 +66,7 @@ func (in *checkInput) findReplacementKeySecret(ctx context.Context, previous, ne
 		if knownSecrets.Has(name) || !workload.ReadsSecretEntry(&next.Spec, name, entry) {
 			continue
 		}
-		secret, err := in.referencedObject(ctx, workload.Reference{Kind: workload.KindSecret, Name: name})
+		secret, err := in.referencedObject(ctx, in.Ordinal, workload.Reference{Kind: workload.KindSecret, Name: name})
 		if err != nil {
 			return "", err
 		}

@@ -54,7 +54,7 @@ func (in *checkInput) findMissingReference(ctx context.Context, revision string)
 		if ref.Optional || ref.Kind == workload.KindClaim && revision == in.nodeState.PodRevision {
 			continue
 		}
-		info, err := in.referencedObject(ctx, ref)
+		info, err := in.referencedObject(ctx, in.Ordinal, ref)
 		missingKeyIndex := slices.IndexFunc(ref.Keys, func(key string) bool { return !slices.Contains(info.keys, key) })
 		switch {
 		case err != nil:

@@ -82,8 +82,12 @@ type Result struct {
 	Verdict Verdict
 	Message string
 	Advice  remedy.Advice
+	// NeedsInspection is true if an inspection of the pod's volumes is due, which may change the verdict.
+	NeedsInspection bool
 	// Nodes are the names of the nodes with this result.
 	Nodes []string
+
+	onlyStops bool
 }
 
 // Text returns the message with the nodes that it applies to.
@@ -101,7 +105,11 @@ func (r Result) Err() error {
 	if r.Verdict != Refused {
 		return nil
 	}
-	return fault.New(fault.Refused, "%s is not restarted, because the check %q has failed", r.Nodes[0], r.Check).
+	action := "restarted"
+	if r.onlyStops {
+		action = "stopped"
+	}
+	return fault.New(fault.Refused, "%s is not %s, because the check %q has failed", r.Nodes[0], action, r.Check).
 		Because("%s", r.Message).WithAdvice("%s", r.Advice)
 }
 
@@ -116,6 +124,8 @@ type Restart struct {
 	Image string
 	// EditsWorkload is true if the operation changes the pod template or the replicas.
 	EditsWorkload bool
+	// OnlyStops is true if no next pod matters. It is only for DataCheck, which then checks what the deletion would erase.
+	OnlyStops bool
 	// SkippedChecks lists the checks whose results do not matter to the operation.
 	SkippedChecks []CheckName
 }
@@ -180,7 +190,7 @@ func (c Checker) Check(ctx context.Context, name CheckName, restart Restart) (re
 	if fault.HasCode(err, fault.Config) { // a permission or a ControllerRevision is missing
 		result, err = notChecked(err), nil
 	}
-	result.Check, result.Nodes = name, []string{c.NodeStates.Layout.Name(restart.Ordinal)}
+	result.Check, result.Nodes, result.onlyStops = name, []string{c.NodeStates.Layout.Name(restart.Ordinal)}, restart.OnlyStops
 	return result, err
 }
 

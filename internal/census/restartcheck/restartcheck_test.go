@@ -139,8 +139,6 @@ func TestEvidenceAndConsent(t *testing.T) {
 		x.record.Layout, c.Network.Annotations = known.Layout, map[string]string{AcceptDataLossAnnotation: x.consent}
 		c.Network.Status.Storage = []v1alpha1.StorageStatus{x.record}
 		require.Equal(t, x.want[0], verdict(t, c, DataCheck, Restart{Revision: "new"}), name)
-		c.Network.Status.Storage = nil // as an older CRD leaves it
-		c.Cache.RememberStorageStatus(x.record)
 		require.Equal(t, x.want[1], verdict(t, c, DataCheck, Restart{Ordinal: 1, Revision: "new"}), name)
 	}
 }

@@ -1,6 +1,7 @@
 package restartcheck
 
 import (
+	"context"
 	"fmt"
 	"path"
 	"regexp"
@@ -36,14 +37,18 @@ type storage struct {
 	locationID string
 	// startedByRollcallNode is true if rollcall-node starts the node, so that no script can move or reset the data.
 	startedByRollcallNode bool
+	// hasScratchVolume is true if the node can write to a volume that is deleted with the pod.
+	hasScratchVolume bool
 }
 
 var (
 	// startCommandPattern finds the command that starts the node in a shell script, such as "simd start --home /data".
 	startCommandPattern = regexp.MustCompile(`(?m)[^\n;&|]*[ \t]start(?:$|[ \t][^\n;&|]*)`)
 	// dataRelocationPattern matches the ways to keep the data outside the home directory: a symbolic link, and the
-	// setting db_dir.
-	dataRelocationPattern = regexp.MustCompile(`(?i)\bln\s+-\w*s|db[_-]dir`)
+	// settings db_dir and priv_validator_state_file.
+	dataRelocationPattern = regexp.MustCompile(`(?i)\bln\s+-\w*s|db[_-]dir|priv[_-]validator[_-]state[_-]file`)
+	// defaultLocationPattern matches those settings with their defaults, which a whole config.toml has.
+	defaultLocationPattern = regexp.MustCompile(`(?m)^\s*(?:db[_-]dir\s*=\s*["']data|priv_validator_state_file\s*=\s*["']data/[\w.]+)["']`)
 )
 
 // homeOf returns the home directory of a node; empty if its container does not show it.
@@ -76,6 +81,34 @@ func mightRelocateData(pod *corev1.Pod) bool {
 	})
 }
 
+// storageOfRevision locates the chain data of a node's pod with a revision.
+func (c Checker) storageOfRevision(ctx context.Context, ordinal int, revision string) (storage, error) {
+	pod, err := c.PodFromRevision(ctx, ordinal, revision)
+	if err != nil {
+		return storage{}, err
+	}
+	return c.storageOfPod(ctx, ordinal, pod)
+}
+
+// storageOfPod adds what the pod's ConfigMaps show to the result of storageOf. rollcall-node keeps the data in the home directory,
+// whatever its settings are.
+func (c Checker) storageOfPod(ctx context.Context, ordinal int, pod *corev1.Pod) (storage, error) {
+	result := storageOf(pod, c.NodeStates.ByOrdinal[ordinal].VolumeClaimNames)
+	if result.persistence != persistent || result.startedByRollcallNode {
+		return result, nil
+	}
+	for _, name := range workload.ReferencedNames(&pod.Spec, workload.KindConfigMap) {
+		info, err := c.referencedObject(ctx, ordinal, workload.Reference{Kind: workload.KindConfigMap, Name: name})
+		if err != nil {
+			return storage{}, err
+		}
+		if info.mayRelocateData {
+			result.persistence = undetermined
+		}
+	}
+	return result, nil
+}
+
 // storageOf locates the chain data of a pod. claims are the names of the volume claim templates of its StatefulSet.
 func storageOf(pod *corev1.Pod, claims []string) storage {
 	container := workload.NodeContainer(pod)
@@ -92,6 +125,7 @@ func storageOf(pod *corev1.Pod, claims []string) storage {
 			if outlives {
 				persistentMounts = append(persistentMounts, mount.MountPath)
 			}
+			result.hasScratchVolume = result.hasScratchVolume || !outlives
 		}
 	}
 	for _, variable := range container.Env {

@@ -4,10 +4,12 @@ import (
 	"context"
 	"fmt"
 	"regexp"
+	"strconv"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/remedy/edit"
 )
@@ -42,6 +44,24 @@ func (s *search) checkDoubleSignSetting(ctx context.Context) {
 			}
 		}
 	}
+}
+
+// DoubleSignSetting is the double_sign_check_height of a pod. It is zero if the pod does not set it, or its settings are unreadable.
+type DoubleSignSetting struct {
+	Finding
+	// Blocks is the value of the setting.
+	Blocks int64
+}
+
+// FindDoubleSignSetting returns the setting of one node's next pod.
+func FindDoubleSignSetting(ctx context.Context, clients *kube.Clients, node Node) DoubleSignSetting {
+	scan := newSearch(clients, nil)
+	from, value := scan.doubleSignHeight(ctx, node.NextPod)
+	if value == "" {
+		return DoubleSignSetting{}
+	}
+	blocks, _ := strconv.ParseInt(value, 10, 64) // the pattern admits only digits, and an overflow gives the maximum
+	return DoubleSignSetting{scan.doubleSignFinding(node, from, value), blocks}
 }
 
 func (s *search) doubleSignFinding(node Node, from settingSource, value string) Finding {

@@ -63,7 +63,7 @@ type Subject struct {
 	Purpose Purpose
 	Action  Action
 	// NodeStates are the workloads and pods of the chain nodes, and Revision is the pod template revision of the next
-	// pod. The action Replace needs both. A scale-up sets only NodeStates.
+	// pod. The action Replace needs both. A change of the replicas sets only NodeStates.
 	NodeStates *workload.NodeStates
 	Revision   string
 	// PlannedTransition is the transition (the status record of a restart in progress) that the run would write. If it is nil,

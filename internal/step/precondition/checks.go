@@ -46,6 +46,12 @@ var Checks = []Check{
 	{Action: Replace, Verify: checkFollowerIdentity, OnlyInPlan: true, Waivers: Waivers{
 		Upgrade: chainMayBeHalted, Recovery: chainMayBeHalted, KeyChange: "a follower has no key to change",
 	}},
+	{Action: Stop, Verify: requireClaimsKept},
+	// This check precedes checkPodCanStart, which reads the result of the inspection.
+	{Action: Stop, Verify: requireDataOnVolume, Waivers: Waivers{
+		Rollback: "the pod's predecessor had its data on a volume, and the validator is missing blocks",
+		Resync:   checkedByPlan, SurplusPodRemoval: "the scale-down has made this check",
+	}},
 	{Action: Replace, Verify: checkPodCanStart, Waivers: Waivers{
 		Restart: checkedByPlan, KeyChange: checkedByPlan, Resync: checkedByPlan, Upgrade: checkedByPlan, Recovery: checkedByPlan,
 		Rollback: rollbackIsBestOption, SurplusPodRemoval: noNewPodNeeded,

@@ -149,3 +149,50 @@ func TestATemplateFromBeforeAnUpgradeIsNotDeployed(t *testing.T) {
 		c.want.require(t, checkRevision(t.Context(), subject), name)
 	}
 }
+
+// The session is not a pod, so an inspection that starts is refused.
+func TestWhenAStopNeedsAnInspection(t *testing.T) {
+	t.Parallel()
+	notInspected := answer{fault.Refused, "this process is not in a pod"}
+	onLostNode := answer{fault.Refused, "does not respond"}
+	for name, c := range map[string]struct {
+		action       Action
+		plan         *Plan
+		kind         v1alpha1.TransitionKind
+		dryRun, lost bool
+		want         answer
+	}{
+		"a restart":                           {action: Replace, want: notInspected},
+		"its plan":                            {action: Replace, plan: &Plan{}, want: notInspected},
+		"its dry run":                         {action: Replace, plan: &Plan{}, dryRun: true},
+		"the plan of a resync":                {action: Replace, plan: &Plan{}, kind: v1alpha1.TransitionResync, want: notInspected},
+		"a redial during a resync":            {action: Replace, kind: v1alpha1.TransitionResync},
+		"a restart on a lost Kubernetes node": {action: Replace, lost: true, want: onLostNode},
+		"the plan of that restart":            {action: Replace, plan: &Plan{}, lost: true},
+		"the plan of a scale-down there":      {action: Stop, plan: &Plan{}, lost: true, want: onLostNode},
+	} {
+		spec := podSpec(true, true)
+		spec.Containers[0].Command = []string{"/start.sh"}
+		s := sessionWith(revision(t, "v-running", 1, spec), inTransition(v1alpha1.Transition{Kind: c.kind}))
+		s.Network.Spec.Chain.Adapter, s.Common.DryRun = "cosmos", c.dryRun
+		states := pendingTemplate(s, "v1")
+		status := &states.ByOrdinal[0].Pod.Status
+		status.ContainerStatuses = []corev1.ContainerStatus{{Name: "node", State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}}}
+		if c.lost {
+			status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionFalse}, {Type: corev1.ContainersReady, Status: corev1.ConditionTrue}}
+		}
+		subject := Subject{Session: s, Action: c.action, Plan: c.plan, NodeStates: states}
+		c.want.require(t, requireDataOnVolume(t.Context(), subject), name)
+
+		transient := fault.New(fault.Transient, "etcd")
+		require.Same(t, transient, notInspectedError(subject, transient), "a retry may help")
+	}
+}
+
+func TestOnlyLowerReplicasEndangerAClaim(t *testing.T) {
+	t.Parallel()
+	byFlux := workload.NodeState{Settings: workload.Settings{DeletesClaimsWhenScaled: true, GitOps: workload.GitOpsState{Tool: "Flux"}}}
+	states := &workload.NodeStates{Layout: sessionWith().Layout, ByOrdinal: map[int]workload.NodeState{0: byFlux}}
+	require.ErrorContains(t, requireClaimsKept(t.Context(), Subject{Action: Stop, NodeStates: states}), "whenScaled")
+	require.NoError(t, requireClaimsKept(t.Context(), Subject{Action: Replace, NodeStates: states}))
+}

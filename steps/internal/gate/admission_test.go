@@ -29,6 +29,7 @@ func TestWhichRestartIsAdmitted(t *testing.T) {
 		return func(f *steptest.Fake) {
 			pod := f.Validators[0].Pod
 			pod.Namespace, pod.Spec.NodeName = f.Network.Namespace, "node-0"
+			f.Validators[0].VolumeClaimNames, pod.Spec.Containers[0].VolumeMounts = []string{"data"}, []corev1.VolumeMount{{Name: "data", MountPath: "/data"}}
 			node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "node-0"}, Spec: corev1.NodeSpec{Unschedulable: cordoned}}
 			node.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}
 			f.Kube = fake.NewSimpleClientset(pod, node)

@@ -181,16 +181,10 @@ func (b *Baselines) reportLoss(ctx context.Context, ordinal int, record v1alpha1
 // recordStorageStatus writes record to status.storage, and applies change in the same status update. A record without a
 // Layout is not written.
 func (b *Baselines) recordStorageStatus(ctx context.Context, record v1alpha1.StorageStatus, change func(*v1alpha1.ValidatorNetwork)) error {
-	err := b.gate.UpdateStatus(ctx, func(n *v1alpha1.ValidatorNetwork) {
+	return b.gate.UpdateStatus(ctx, func(n *v1alpha1.ValidatorNetwork) {
 		change(n)
 		if record.Layout != "" {
 			network.SetStorage(n, record)
 		}
 	})
-	if session := b.gate.session; err == nil && record.Layout != "" && len(session.Network.Status.Storage) == 0 {
-		session.RestartChecker(nil).Cache.RememberStorageStatus(record)
-		session.Warn(remedy.New("the ValidatorNetwork CRD lacks status.storage, so only this run knows whether the data survives a restart; %s",
-			updateCRDsAdvice))
-	}
-	return err
 }

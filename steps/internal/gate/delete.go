@@ -164,7 +164,7 @@ func (d deleter) scaleToZero(ctx context.Context, nodes roster.Ordinals, refused
 		if err := d.replacePods(ctx, shortGrace, refused); err != nil {
 			return err
 		}
-		refused.Add(roster.Ordinals{ordinal}, checkNodePreconditions(ctx, session, d.purpose, precondition.Stop, ordinal))
+		refused.Add(roster.Ordinals{ordinal}, checkStops(ctx, session, d.nodeStates, d.purpose, roster.Ordinals{ordinal}))
 		if refused[ordinal] != nil {
 			continue
 		}

@@ -96,11 +96,15 @@ func PlanRestart(
 		return nil, fault.New(fault.Refused, "%s has no pod to restart, because it has not been started", observed.DisplayName(validator.Ordinal)).
 			WithAdvice("finish the scale-up first: %s", remedy.Scale(len(session.DesiredValidators)))
 	}
-	return restart, precondition.CheckAll(ctx, precondition.Subject{
+	err := precondition.CheckAll(ctx, precondition.Subject{
 		Session: session, Ordinal: validator.Ordinal, Purpose: cmp.Or(options.Purpose, precondition.Restart), Action: precondition.Replace,
 		NodeStates: observed.NodeStates, Revision: restart.ToRevision, PlannedTransition: restart,
 		Plan: &precondition.Plan{Census: observed, Restart: RestartCheckInput(validator.Ordinal, restart), NextUpgrade: options.NextUpgrade},
 	})
+	if err != nil || validator.SetEntry == nil || !observed.SignedRecently(validator.Identity.Address) {
+		return restart, err
+	}
+	return restart, cmp.Or(checkDoubleSignSetting(ctx, session, observed, validator, restart), checkVolumeSetup(ctx, session, observed, validator, restart))
 }
 
 // CheckKeyChangeRestart checks that a validator's pod can be restarted with the key in its Secret, and with nothing

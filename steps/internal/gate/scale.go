@@ -24,14 +24,23 @@ func checkNodePreconditions(ctx context.Context, session *step.Session, purpose 
 	return precondition.CheckAll(ctx, precondition.Subject{Session: session, Ordinal: ordinal, Purpose: purpose, Action: action})
 }
 
+// checkStops checks the stops of nodes whose workloads are about to be scaled down.
+func checkStops(ctx context.Context, session *step.Session, nodeStates *workload.NodeStates, purpose precondition.Purpose, nodes roster.Ordinals) error {
+	for _, ordinal := range nodes {
+		stop := precondition.Subject{Session: session, Ordinal: ordinal, Purpose: purpose, Action: precondition.Stop, NodeStates: nodeStates}
+		if err := precondition.CheckAll(ctx, stop); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // Scale starts and stops validator pods so that exactly the given ordinals run. If a stop is refused, nothing changes.
 // If a start is refused, the other pods still start, because their validators might be missing blocks. In a shared
 // StatefulSet, however, the pods with higher ordinals than the refused pod cannot start either.
 func Scale(ctx context.Context, session *step.Session, nodeStates *workload.NodeStates, pods roster.Ordinals) (changed bool, err error) {
-	for _, ordinal := range nodeStates.ExpectedValidators().Without(pods) {
-		if err := checkNodePreconditions(ctx, session, precondition.Scaling, precondition.Stop, ordinal); err != nil {
-			return false, err
-		}
+	if err := checkStops(ctx, session, nodeStates, precondition.Scaling, nodeStates.ExpectedValidators().Without(pods)); err != nil {
+		return false, err
 	}
 	var refusal error
 	for _, ordinal := range pods.Without(nodeStates.ExpectedValidators()) {
@@ -80,6 +89,9 @@ func FenceOldNode(ctx context.Context, session *step.Session, ordinal int, clust
 func DeleteSurplusPods(ctx context.Context, session *step.Session, observed *census.Census, surplus roster.Ordinals) error {
 	if len(surplus) == 0 || plan.ToleratesSurplusEvictions(session.Network, observed, surplus) || guardswitch.DisabledByTest("surplus-pods") {
 		return nil
+	}
+	if err := checkStops(ctx, session, observed.NodeStates, precondition.Scaling, surplus); err != nil {
+		return err
 	}
 	var deletions []PodDeletion
 	for _, ordinal := range surplus {

@@ -51,6 +51,9 @@ func (c fakeChain) Node(ctx context.Context, endpoint chain.Endpoint) (node chai
 		if ordinal, parseErr := strconv.Atoi(string(endpoint)); parseErr == nil {
 			validator := c.fake.Validators[ordinal]
 			node.Address, node.CatchingUp = Address(validator.NodeKeyNumber), validator.CatchingUp
+			if validator.Status == chain.Bonded && validator.NodeKeyNumber == ordinal {
+				node.VotingPower = VotingPower
+			}
 			if validator.StuckAtHeight > 0 {
 				node.Height = validator.StuckAtHeight
 			}

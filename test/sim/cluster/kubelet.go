@@ -43,6 +43,8 @@ type Runtime interface {
 	// AttachTime returns the time until the pod of a Job starts, and RunJob starts its container.
 	AttachTime() time.Duration
 	RunJob(*batchv1.Job) Container
+	// RunEphemeral runs an ephemeral container, and returns its termination message.
+	RunEphemeral(*corev1.Pod, corev1.EphemeralContainer) string
 }
 
 // Container is a started container.
@@ -68,8 +70,9 @@ type podWorker struct {
 	failures    int // of the probe, in a row
 	timer       int // only the newest scheduled step runs
 	status      corev1.ContainerStatus
-	unscheduled bool // its node is cordoned, or it is gated
-	gated       bool // it has a scheduling gate
+	ephemeral   []corev1.ContainerStatus // of the ephemeral containers that have ended
+	unscheduled bool                     // its node is cordoned, or it is gated
+	gated       bool                     // it has a scheduling gate
 }
 
 // kubelet models the kubelets of all Kubernetes nodes.
@@ -153,6 +156,7 @@ func (k *kubelet) podStatus(w *podWorker) corev1.PodStatus {
 	s := corev1.PodStatus{Phase: corev1.PodPending, PodIP: podIP, ContainerStatuses: []corev1.ContainerStatus{w.status}, Conditions: []corev1.PodCondition{
 		{Type: corev1.PodScheduled, Status: corev1.ConditionTrue}, {Type: corev1.PodReady, Status: corev1.ConditionFalse, LastTransitionTime: w.readyChanged},
 	}}
+	s.EphemeralContainerStatuses = slices.Clone(w.ephemeral)
 	if w.starts > 0 {
 		s.Phase = corev1.PodRunning
 	}
@@ -179,9 +183,32 @@ func (k *kubelet) report(w *podWorker) {
 
 func (k *kubelet) observe(change Change) {
 	old, _ := change.Old.(*corev1.Pod)
-	if p, ok := change.New.(*corev1.Pod); ok && old != nil && old.DeletionTimestamp == nil && p.DeletionTimestamp != nil {
-		k.after(k.worker(p.Name), stopDelay, k.terminate)
+	p, ok := change.New.(*corev1.Pod)
+	if !ok || old == nil {
+		return
 	}
+	w := k.worker(p.Name)
+	if old.DeletionTimestamp == nil && p.DeletionTimestamp != nil {
+		k.after(w, stopDelay, k.terminate)
+	}
+	for _, added := range p.Spec.EphemeralContainers[len(old.Spec.EphemeralContainers):] {
+		k.runEphemeral(w, added)
+	}
+}
+
+// runEphemeral ends an ephemeral container after a second in which its Kubernetes node works.
+func (k *kubelet) runEphemeral(w *podWorker, container corev1.EphemeralContainer) {
+	k.c.clock.After(time.Second, func() {
+		switch {
+		case k.worker(w.name) != w:
+		case k.off || k.lost[w.node]:
+			k.runEphemeral(w, container)
+		default:
+			exit := &corev1.ContainerStateTerminated{Message: k.runtime.RunEphemeral(k.c.Pod(w.name), container), FinishedAt: now()}
+			w.ephemeral = append(w.ephemeral, corev1.ContainerStatus{Name: container.Name, State: corev1.ContainerState{Terminated: exit}})
+			k.report(w)
+		}
+	})
 }
 
 func (k *kubelet) terminate(w *podWorker) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -60,13 +61,12 @@ func CheckFeasible(ctx context.Context, session *step.Session, upgrading *plan.U
 	if err != nil {
 		return false, err
 	}
-	replacesPods := !upgrading.SwitchesInPlace
-	return haltHeightMissing, checkRestarts(ctx, session, states, upgrading.RequestedImage, replacesPods)
+	return haltHeightMissing, checkRestarts(ctx, session, states, upgrading)
 }
 
-// checkRestarts checks that every chain node can start again on the halted chain. replacesPods is false if the nodes
-// restart inside their existing pods, as with Cosmovisor.
-func checkRestarts(ctx context.Context, session *step.Session, states *workload.NodeStates, image string, replacesPods bool) error {
+// checkRestarts checks that every chain node can start again on the halted chain.
+func checkRestarts(ctx context.Context, session *step.Session, states *workload.NodeStates, upgrading *plan.Upgrade) error {
+	image, replacesPods := upgrading.RequestedImage, !upgrading.SwitchesInPlace // with Cosmovisor, the nodes restart inside their pods
 	hazards, err := hazard.FindInNetwork(ctx, session.Clients, session.Network, states)
 	if err != nil {
 		return err
@@ -83,7 +83,27 @@ func checkRestarts(ctx context.Context, session *step.Session, states *workload.
 	if err != nil && !fault.HasCode(err, fault.Config) { // if a revision is unreadable (fault.Config), the upgrade deploys the current template
 		return err
 	}
-	return preflight(ctx, session, states, RestartsToCheck(session, states, nodes, image, bases))
+	restarts := RestartsToCheck(session, states, nodes, image, bases)
+	// Only the handler of an x/upgrade plan migrates the stores.
+	if err := preflight(ctx, session, states, restarts); err != nil || haltHeightOf(session, upgrading.Name) > 0 {
+		return err
+	}
+	return checkProbesAllowMigration(ctx, session, states, restarts)
+}
+
+// checkProbesAllowMigration returns an error if the kubelet could kill the validators' nodes during their migration, at each attempt.
+func checkProbesAllowMigration(ctx context.Context, session *step.Session, states *workload.NodeStates, restarts []restartcheck.Restart) error {
+	for _, restart := range restarts {
+		result, err := session.RestartChecker(states).Check(ctx, restartcheck.LivenessCheck, restart)
+		if err != nil {
+			return err
+		}
+		if result.Verdict == restartcheck.Warning {
+			return fault.New(fault.Refused, "%s", result.Text()).
+				WithAdvice("%s; if the height is too near for that, %s once the chain has halted", result.Advice, remedy.RunCommandAgain)
+		}
+	}
+	return nil
 }
 
 // HazardWarnings turns a network's hazards (settings that can hinder an upgrade or a recovery) into warnings for a

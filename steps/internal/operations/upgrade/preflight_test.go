@@ -1,9 +1,12 @@
 package upgrade
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	appsv1 "k8s.io/api/apps/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
@@ -44,4 +47,26 @@ func TestAnUpgradeOnlyWarnsOfANodeThatWouldKeepItsPod(t *testing.T) {
 		require.Len(t, warnings, 1)
 		require.Contains(t, warnings[0].String(), "validator-1 would not be upgraded")
 	})
+}
+
+func TestAnUpgradeIsRefusedIfAProbeWouldKillItsMigration(t *testing.T) {
+	t.Parallel()
+	for probes, refused := range map[string]bool{
+		`"livenessProbe":{}`: true,
+		`"livenessProbe":{},"startupProbe":{"failureThreshold":30}`:  true,
+		`"livenessProbe":{},"startupProbe":{"failureThreshold":360}`: false,
+	} {
+		steptest.Run(t, probes, func(t *testing.T, f *steptest.Fake) {
+			revision := &appsv1.ControllerRevision{ObjectMeta: metav1.ObjectMeta{Name: steptest.Revision, Namespace: f.Network.Namespace}}
+			revision.Data.Raw = fmt.Appendf(nil, `{"spec":{"template":{"spec":{"volumes":[{"name":"data","hostPath":{"path":"/srv"}}],"containers":[
+				{"name":"node","args":["start","--home","/data"],"volumeMounts":[{"name":"data","mountPath":"/data"}],%s}]}}}}`, probes)
+			require.NoError(t, f.Kube.Tracker().Add(revision))
+			_, err := CheckFeasible(t.Context(), f.Session(t), &plan.Upgrade{Upgrade: chain.Upgrade{Name: "v2", Height: 2000}, RequestedImage: "chain:v2"})
+			if refused {
+				require.ErrorContains(t, err, "set a startupProbe")
+			} else {
+				require.NoError(t, err)
+			}
+		})
+	}
 }

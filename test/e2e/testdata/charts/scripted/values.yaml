@@ -6,6 +6,12 @@ replicas: 4
 hidden: false
 home: /root/.demo
 claimPath: /root/.demo
+# If true, the home is an emptyDir.
+scratchHome: false
+accessMode: ReadWriteOnce
+whenScaled: Retain
+# If true, the pods meet the restricted Pod Security Standard.
+restricted: false
 # If true, the key Secrets are needed only for the first start.
 keysOnVolume: false
 # Stored in a ConfigMap with a fixed name.

@@ -8,6 +8,7 @@ spec:
   podManagementPolicy: Parallel
   minReadySeconds: {{ .Values.minReadySeconds }}
   updateStrategy: {type: RollingUpdate, rollingUpdate: {partition: 1000}}
+  persistentVolumeClaimRetentionPolicy: {whenScaled: {{ .Values.whenScaled }}}
   selector:
     matchLabels: {app.kubernetes.io/component: validator}
   template:
@@ -17,8 +18,12 @@ spec:
       annotations: {checksum/settings: {{ toJson .Values.settings | sha256sum | quote }}}
       {{- end }}
     spec:
+      {{- if .Values.restricted }}
+      securityContext: {runAsNonRoot: true, runAsUser: 1025, fsGroup: 1025, seccompProfile: {type: RuntimeDefault}}
+      {{- else }}
       # As in most chains' images, the node can write to the container's own file system.
       securityContext: {runAsUser: 0}
+      {{- end }}
       containers:
         - name: node
           image: {{ .Values.image }}
@@ -39,8 +44,14 @@ spec:
           {{- with .Values.livenessProbe }}
           livenessProbe: {{ toJson . }}
           {{- end }}
+          {{- if .Values.restricted }}
+          securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
+          {{- end }}
           resources: {requests: {cpu: 10m}}
           volumeMounts:
+            {{- if .Values.scratchHome }}
+            - {name: home, mountPath: {{ .Values.home }}}
+            {{- end }}
             - {name: data, mountPath: {{ .Values.claimPath }}}
             - {name: start, mountPath: /start}
             - {name: chain, mountPath: /chain}
@@ -50,6 +61,9 @@ spec:
             - {name: tuning, mountPath: /tuning}
             {{- end }}
       volumes:
+        {{- if .Values.scratchHome }}
+        - {name: home, emptyDir: {}}
+        {{- end }}
         - {name: start, configMap: {name: start}}
         - {name: chain, configMap: {name: chain}}
         {{- if .Values.hidden }}
@@ -70,7 +84,7 @@ spec:
   volumeClaimTemplates:
     - metadata: {name: data}
       spec:
-        accessModes: [ReadWriteOnce]
+        accessModes: [{{ .Values.accessMode }}]
         resources: {requests: {storage: 1Gi}}
 ---
 apiVersion: v1
