@@ -110,7 +110,7 @@ func (o *Options) setImageAndNamespace(n *yaml.Node) {
 		key, value := n.Content[i].Value, n.Content[i+1]
 		switch {
 		case key == "image" && value.Value == "rollcall":
-			value.SetString(o.RollcallImage)
+			setString(value, o.RollcallImage)
 		case key == "subjects":
 			for _, subject := range value.Content {
 				setField(subject, "namespace", o.Name)
@@ -124,8 +124,14 @@ func (o *Options) setImageAndNamespace(n *yaml.Node) {
 
 func stringNode(s string) *yaml.Node {
 	n := &yaml.Node{}
-	n.SetString(s)
+	_ = n.Encode(s) // cannot fail for a string. Unlike SetString, it quotes words such as "no", which kubectl reads as booleans.
 	return n
+}
+
+// setString changes the value of a scalar, and keeps its comments.
+func setString(n *yaml.Node, s string) {
+	encoded := stringNode(s)
+	n.Tag, n.Value, n.Style = encoded.Tag, encoded.Value, encoded.Style
 }
 
 // yamlField returns the value of a key in a YAML mapping, or nil if the key is absent.
@@ -151,7 +157,7 @@ func deleteField(n *yaml.Node, key string) {
 // setField sets a key of a YAML mapping to a string.
 func setField(n *yaml.Node, key, value string) {
 	if existing := yamlField(n, key); existing != nil {
-		existing.SetString(value)
+		setString(existing, value)
 		return
 	}
 	n.Content = append(n.Content, stringNode(key), stringNode(value))
