@@ -59,10 +59,10 @@ func readManifests(dir string) (objects []*yaml.Node, err error) {
 }
 
 // RollcallManifest returns the part of the manifest that installs Rollcall in the network's namespace: the objects in
-// manifests/base, the CronJob and the Deployment that repair the network automatically, and the network's Role. Argo's
-// WorkflowTemplates are included only if withArgo is true.
+// manifests/base, the Roles for users, the CronJob and the Deployment that repair the network automatically, and the network's
+// Role. Argo's WorkflowTemplates are included only if withArgo is true.
 func (o *Options) RollcallManifest(withArgo bool) ([]byte, error) {
-	dirs := []string{"manifests/base"}
+	dirs := []string{"manifests/base", "manifests/components/user-roles"}
 	if withArgo {
 		dirs = append(dirs, "workflows/templates")
 	}
