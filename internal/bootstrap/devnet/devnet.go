@@ -262,6 +262,11 @@ consensus.timeout_prevote = "1s"
 consensus.timeout_precommit = "1s"
 `
 
+// gossipSettings shorten two waits of 100 ms that suit a public network. Between pods, they add a third of a second to each block.
+const gossipSettings = `consensus.peer_gossip_sleep_duration = "10ms"
+p2p.flush_throttle_timeout = "10ms"
+`
+
 // publicAPISettings makes a devnet's REST and gRPC APIs reachable from other pods.
 const publicAPISettings = "api.enable = true\napi.address = \"tcp://0.0.0.0:1317\"\ngrpc.address = \"0.0.0.0:9090\"\n"
 
@@ -312,7 +317,7 @@ func (o *Options) templateValues() (map[string]any, error) {
 		"init":           append([]string{o.rollcallNodePath(), "init", "--chain-id=" + o.ChainID, "--", p.Binary}, p.InitArgs...),
 		"fundedAccounts": strings.Join(o.FundedAccounts, " "),
 		"validate":       []string{o.rollcallNodePath(), "validate", "--", p.Binary},
-		"configTOML":     fmt.Sprintf("consensus.timeout_commit = %q\n", o.BlockTime) + roundTimeoutSettings,
+		"configTOML":     fmt.Sprintf("consensus.timeout_commit = %q\n", o.BlockTime) + roundTimeoutSettings + gossipSettings,
 		"appTOML":        gasPriceSetting("0"+denom) + publicAPISettings,
 		"genesisYAML":    settings,
 		"storage":        "2Gi",
