@@ -267,6 +267,9 @@ const gossipSettings = `consensus.peer_gossip_sleep_duration = "10ms"
 p2p.flush_throttle_timeout = "10ms"
 `
 
+// noSeedsSetting clears the public network's seeds, which some binaries write. A node exits if it can resolve none of its seeds.
+const noSeedsSetting = "p2p.seeds = \"\"\n"
+
 // publicAPISettings makes a devnet's REST and gRPC APIs reachable from other pods.
 const publicAPISettings = "api.enable = true\napi.address = \"tcp://0.0.0.0:1317\"\ngrpc.address = \"0.0.0.0:9090\"\n"
 
@@ -317,7 +320,7 @@ func (o *Options) templateValues() (map[string]any, error) {
 		"init":           append([]string{o.rollcallNodePath(), "init", "--chain-id=" + o.ChainID, "--", p.Binary}, p.InitArgs...),
 		"fundedAccounts": strings.Join(o.FundedAccounts, " "),
 		"validate":       []string{o.rollcallNodePath(), "validate", "--", p.Binary},
-		"configTOML":     fmt.Sprintf("consensus.timeout_commit = %q\n", o.BlockTime) + roundTimeoutSettings + gossipSettings,
+		"configTOML":     fmt.Sprintf("consensus.timeout_commit = %q\n", o.BlockTime) + roundTimeoutSettings + gossipSettings + noSeedsSetting,
 		"appTOML":        gasPriceSetting("0"+denom) + publicAPISettings,
 		"genesisYAML":    settings,
 		"storage":        "2Gi",
