@@ -81,7 +81,7 @@ chains:
   - name: celestia
     chainID: celestia
     binary: celestia-appd
-    image: ghcr.io/celestiaorg/celestia-app
+    image: ghcr.io/celestiaorg/celestia-app-standalone
     timeoutCommit: 2600ms # two waits, fixed by the application; 5.85 s in v6
     options: {bech32Prefix: celestia, denom: utia, gasPrice: 0.02utia}
     start: [--force-no-bbr, "--delayed-precommit-timeout={blockTime}"]
@@ -91,6 +91,7 @@ chains:
     notes:
       - the application overrides the consensus timeouts and peer-to-peer rates in config.toml at each start
       - by default, nodes do not index transactions or store their results; config.toml can enable both
+      - the image celestia-app does not work, because each command unpacks all earlier binaries into a home that is in memory
       - "`start` refuses a kernel without BBR; the chain uses forks of the SDK and CometBFT"
     at: 74614c2e4
     sources:
