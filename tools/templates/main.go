@@ -60,7 +60,7 @@ func demo(files map[string]string) error {
 	o := devnet.Options{Profile: p, Name: "demo", ChainID: "rollcall-demo-1", Image: "rollcall-demo-chain", RollcallImage: "rollcall", Validators: 4, Accounts: 16}
 	for file, kinds := range map[string][]string{
 		"demo/services": {"Service"}, "demo/poddisruptionbudget": {"PodDisruptionBudget"}, "demo/statefulset": {"StatefulSet"},
-		"demo-genesis/job": {"ServiceAccount", "Role", "RoleBinding", "Job"},
+		"demo/networkpolicy": {"NetworkPolicy"}, "demo-genesis/job": {"ServiceAccount", "Role", "RoleBinding", "Job"},
 	} {
 		text, err := o.ObjectsOfKinds(kinds...)
 		if err != nil {

@@ -41,7 +41,6 @@ func TestAJoinedValidatorExposesOnlyItsPeerPort(t *testing.T) {
 
 	_, all = file(t, options(t))
 	require.Contains(t, all, "Service validator-rpc", "a devnet serves clients")
-	require.NotContains(t, all, "NetworkPolicy validator")
 }
 
 func TestTheManifestHasNoCredentialsOfAnRPCProvider(t *testing.T) {

@@ -101,6 +101,25 @@ spec:
         - namespaceSelector: {}
       ports: [{port: 26660}]
 --- !new
+# CometBFT accepts any client on port 26659 as its remote signer, so only labeled pods may connect. All other ports stay open.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: validator
+  namespace: <name>
+  labels: {app.kubernetes.io/name: <chain>, app.kubernetes.io/component: validator, rollcall.dev/network: <name>}
+spec:
+  podSelector:
+    matchLabels: {app.kubernetes.io/name: <chain>, app.kubernetes.io/component: validator, rollcall.dev/network: <name>}
+  policyTypes: [Ingress]
+  ingress:
+    - from:
+        - podSelector: {matchLabels: {rollcall.dev/signer: "true"}}
+      ports: [{port: 26659}]
+    - ports: [{port: 1, endPort: 26658}, {port: 26660, endPort: 65535}, {protocol: UDP}]
+    # For a network plugin that ignores endPort.
+    - ports: [{port: 1317}, {port: 9090}, {port: 26656}, {port: 26657}, {port: 26660}, {port: 26670}]
+--- !new
 # A single address for clients, which routes to any synced node.
 apiVersion: v1
 kind: Service

@@ -9,6 +9,7 @@ resources:
   - services.yaml
   - statefulset.yaml
   - poddisruptionbudget.yaml
+  - networkpolicy.yaml
 patches:
   - path: small.yaml
   # This field is immutable, so a running demo must keep its value.
