@@ -42,7 +42,7 @@ func (c daemonChain) joiningNode(t *testing.T, host *network) {
 
 	// The guest's genesis Job keeps an existing operator key, and this one has funds.
 	funded := host.kubectl(t, "get", "secret", "validator-15-operator", "-o", "jsonpath={.data}")
-	execute(t, "", "kubectl", "create", "namespace", guest.namespace)
+	guest.createRestrictedNamespace(t)
 	execute(t, `{"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "validator-0-operator"}, "data": `+funded+`}`,
 		"kubectl", "-n", guest.namespace, "create", "-f", "-")
 

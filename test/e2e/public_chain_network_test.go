@@ -179,6 +179,7 @@ func (l *live) manifest(t *testing.T) []*unstructured.Unstructured {
 		"--join="+chainID, "--genesis=http://"+published+"/genesis.json", "--rpc="+l.witness(t, 0)+","+l.witness(t, 1),
 		"--operator="+strings.Join(accounts, ","), "--stake="+liveStake+"stake", "--moniker="+liveMoniker, "--commission-rate=0.05")...)))
 	require.NoError(t, os.Remove(plugin))
+	l.ours.createRestrictedNamespace(t)
 
 	// A validator that waits longer between blocks than the others misses them.
 	settings := liveSettings(t, objects)
@@ -189,6 +190,13 @@ func (l *live) manifest(t *testing.T) []*unstructured.Unstructured {
 		}
 	}
 	return objects
+}
+
+// createRestrictedNamespace runs the commands that "new node" advises before its manifest is applied.
+func (n *network) createRestrictedNamespace(t *testing.T) {
+	t.Helper()
+	execute(t, "", "kubectl", "create", "namespace", n.namespace)
+	execute(t, "", "kubectl", "label", "namespace", n.namespace, "pod-security.kubernetes.io/enforce=restricted")
 }
 
 // witness returns the RPC URL of a stranger's node. It is valid until the pod is deleted.

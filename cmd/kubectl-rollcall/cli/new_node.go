@@ -27,14 +27,16 @@ func (o *globalOptions) newNodeCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "node --chain CHAIN --image IMAGE --join CHAIN-ID --genesis URL --rpc URL,URL",
 		Short: "Print the manifest of nodes that join an existing chain as validators",
-		Long: `Prints one manifest with a namespace, nodes that sync from the chain's peers, and Rollcall
-to stake them. The keys are generated in the cluster; the manifest contains none. With
---operator, the cluster gets no operator key, and you sign each transaction offline.
+		Long: `Prints one manifest with nodes that sync from the chain's peers, and Rollcall to stake them.
+The keys are generated in the cluster; the manifest contains none. With --operator, the
+cluster gets no operator key, and you sign each transaction offline. The manifest has no
+namespace, so deleting its objects keeps the keys and the volumes.
 
 The command changes nothing. It first verifies that the genesis file and the two RPC nodes
 belong to the chain, and that the nodes agree.`,
 		Example: `  kubectl rollcall new node --chain osmosis --image osmolabs/osmosis:31.0.0 --join osmosis-1 \
     --genesis https://example.com/genesis.json --rpc https://rpc.example.com,https://rpc.example.org > node.yaml
+  kubectl create namespace osmosis
   kubectl apply -f node.yaml`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
@@ -63,10 +65,14 @@ belong to the chain, and that the nodes agree.`,
 			caller := callerWithoutNetwork(cmd)
 			printAccounts := remedy.Kubectl("get configmap chain-genesis -o jsonpath='{.data.accounts}'").InNamespace(flags.Name)
 			fmt.Fprint(cmd.ErrOrStderr(), caller.Render(remedy.New(`The manifest has %s to join %s. Next:
+  %s   # unless it exists
+  %s
   %s
   %s   # fund each account with its stake and fees
   %s   # stakes the validators when their nodes are synced
 `, plan.CountNoun(flags.Validators, "validator"), flags.ChainID,
+				remedy.Kubectl("create namespace %s", flags.Name),
+				remedy.Kubectl("label namespace %s pod-security.kubernetes.io/enforce=restricted", flags.Name),
 				remedy.Kubectl("apply -f FILE"), printAccounts, remedy.Scale(flags.Validators).InNamespace(flags.Name))))
 			if len(flags.ValidatorDetails.OperatorAddresses) > 0 {
 				fmt.Fprintf(cmd.ErrOrStderr(), "  %s   # prints each transaction that scale prepares, and how to sign and submit it\n",

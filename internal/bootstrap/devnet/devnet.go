@@ -1,6 +1,6 @@
 // Package devnet generates the manifest for a new network, or for nodes that join an existing
 // chain. The manifest is one file that users read, edit and keep, and includes everything from the
-// namespace to Rollcall itself.
+// nodes to Rollcall itself.
 //
 // The same options always produce the same file. The file contains no keys and no replica count.
 // Invalid options produce no file. The package does not contact a cluster.
@@ -231,6 +231,9 @@ func (o *Options) networkDocuments() ([]*yamlnode.Node, error) {
 	}
 	if len(o.FundedAccounts) > 0 {
 		t.trueConditions = append(t.trueConditions, tagFundedAccounts)
+	}
+	if o.Join == nil { // the keys of a joined node control real funds
+		t.trueConditions = append(t.trueConditions, tagOwnsNamespace)
 	}
 	docs = t.filterDocuments(docs)
 	statefulSetIndex := 0

@@ -1,8 +1,6 @@
+--- !namespace
 # Never "kubectl delete -f" this file unless you want to destroy the network: that deletes the namespace, including
 # the validators' keys and volumes. To remove only Rollcall, see docs/guides/upgrade-rollcall.md#uninstall.
-#
-# The network. You can edit this file and apply it again; applying it never stops running validators.
-# To roll out a changed pod template, run: kubectl rollcall -n <name> roll
 apiVersion: v1
 kind: Namespace
 metadata:
@@ -15,6 +13,9 @@ metadata:
     argocd.argoproj.io/sync-options: Delete=false,Prune=false
     kustomize.toolkit.fluxcd.io/prune: disabled
 ---
+# The network. You can edit this file and apply it again; applying it never stops running validators.
+# To roll out a changed pod template, run: kubectl rollcall -n <name> roll
+#
 # Overrides for the chain binary's default configuration files. A validator reads them at its next start.
 apiVersion: v1
 kind: ConfigMap

@@ -59,14 +59,17 @@ const (
 const (
 	tagNewChain                = "!new"
 	tagExistingChain           = "!existing"
-	tagSharedStatefulSet       = "!shared"  // one StatefulSet runs all validators
-	tagStatefulSetPerValidator = "!own"     // each validator has its own StatefulSet
-	tagInstallsWrapper         = "!install" // the chain's image lacks rollcall-node, so an init container installs it
-	tagFundedAccounts          = "!funded"  // the genesis has accounts for users
+	tagSharedStatefulSet       = "!shared"    // one StatefulSet runs all validators
+	tagStatefulSetPerValidator = "!own"       // each validator has its own StatefulSet
+	tagInstallsWrapper         = "!install"   // the chain's image lacks rollcall-node, so an init container installs it
+	tagFundedAccounts          = "!funded"    // the genesis has accounts for users
+	tagOwnsNamespace           = "!namespace" // the manifest creates the namespace, and its deletion deletes the keys and the volumes
 )
 
 // conditionTags lists all tags that are conditions.
-var conditionTags = []string{tagNewChain, tagExistingChain, tagSharedStatefulSet, tagStatefulSetPerValidator, tagInstallsWrapper, tagFundedAccounts}
+var conditionTags = []string{
+	tagNewChain, tagExistingChain, tagSharedStatefulSet, tagStatefulSetPerValidator, tagInstallsWrapper, tagFundedAccounts, tagOwnsNamespace,
+}
 
 // template fills the placeholders of a manifest.
 type template struct {
