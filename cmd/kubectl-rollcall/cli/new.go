@@ -69,7 +69,7 @@ func (m *manifestFlags) addFlags(cmd *cobra.Command, defaultValidators, defaultA
 	completeFlag(cmd, "chain", completeValue(profileNames))
 	flags.StringVar(&m.profileFile, "profile", "", "profile file to use instead of --chain")
 	flags.StringVar(&m.Image, "image", "", "image that contains the chain's binary (required)")
-	flags.StringVar(&m.Name, "name", "", "name of the network and its namespace; defaults to the chain's name")
+	flags.StringVar(&m.Name, "name", "", "name of the network and its namespace; defaults to --namespace, or else to the chain's name")
 	flags.IntVar(&m.Validators, "validators", defaultValidators, "initial number of validators")
 	flags.IntVar(&m.Accounts, "accounts", defaultAccounts, "maximum number of validators; each gets keys and, on a new chain, funds")
 	flags.StringVar(&m.part, "part", "", "print only one part of the manifest: network or rollcall")
@@ -83,7 +83,10 @@ func (m *manifestFlags) addFlags(cmd *cobra.Command, defaultValidators, defaultA
 }
 
 // applyDefaults fills in the values that the user has omitted, and validates the flags.
-func (m *manifestFlags) applyDefaults() (err error) {
+func (m *manifestFlags) applyDefaults(caller remedy.Caller) (err error) {
+	if m.Name, err = chooseName(m.Name, caller); err != nil {
+		return err
+	}
 	if m.Profile, err = loadProfile(m.chain, m.profileFile); err != nil {
 		return err
 	}
@@ -91,6 +94,21 @@ func (m *manifestFlags) applyDefaults() (err error) {
 		return err
 	}
 	return m.Complete()
+}
+
+// chooseName returns the name that --name, --namespace or --network specifies; empty if none does.
+func chooseName(name string, caller remedy.Caller) (string, error) {
+	source := "--name"
+	for _, flag := range []struct{ name, value string }{{"--namespace", caller.Namespace}, {"--network", caller.Network}} {
+		switch {
+		case name == "":
+			source, name = flag.name, flag.value
+		case flag.value != "" && flag.value != name:
+			return "", fault.New(fault.Config, "%s %s and %s %s differ, but a new network and its namespace have one name",
+				source, name, flag.name, flag.value).WithAdvice("specify only one of them")
+		}
+	}
+	return name, nil
 }
 
 // write prints the manifest to standard output, and notes for the user to standard error.
@@ -121,7 +139,7 @@ nothing. "kubectl rollcall profile list" lists the supported chains.`,
   kubectl apply -f devnet.yaml`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := flags.applyDefaults(); err != nil {
+			if err := flags.applyDefaults(callerFromFlags(cmd)); err != nil {
 				return err
 			}
 			if err := flags.write(cmd, o); err != nil {
@@ -211,11 +229,11 @@ func writeManifestParts(out io.Writer, opts *devnet.Options, part string, withAr
 	return err
 }
 
-// clusterCheckTimeout is the total time for the requests of checkCluster. It is short, because the manifest does not depend on them.
+// clusterCheckTimeout is the total time for the requests of checkCluster. It is short, because the command also works without a cluster.
 const clusterCheckTimeout = 2 * time.Second
 
-// checkCluster checks whether the cluster, if it is reachable, is ready for the manifest. It fails if the namespace
-// has another network, and returns notes on missing prerequisites.
+// checkCluster checks whether the cluster, if it is reachable, is ready for the manifest, and adapts the options to it.
+// It fails if the namespace has another network, and returns notes on missing prerequisites.
 func (o *globalOptions) checkCluster(ctx context.Context, caller remedy.Caller, m *manifestFlags) (notes []string, err error) {
 	opts, withArgo := &m.Options, !m.withoutArgo
 	config, err := o.flags.ToRawKubeConfigLoader().ClientConfig()
@@ -228,6 +246,10 @@ func (o *globalOptions) checkCluster(ctx context.Context, caller remedy.Caller, 
 	}
 	ctx, cancel := context.WithTimeout(ctx, max(clusterCheckTimeout, config.Timeout))
 	defer cancel()
+	if caller.Namespace != "" { // unlike --name, that flag usually selects a namespace that exists
+		namespace, err := clients.Kube.CoreV1().Namespaces().Get(ctx, opts.Name, metav1.GetOptions{})
+		opts.SharesNamespace = apierrors.IsForbidden(err) || err == nil && namespace.Labels["app.kubernetes.io/part-of"] != "rollcall"
+	}
 	existing, err := clients.Dynamic.Resource(v1alpha1.NetworkResource).Namespace(opts.Name).List(ctx, metav1.ListOptions{Limit: 10})
 	switch {
 	case apierrors.IsNotFound(err):

@@ -53,7 +53,7 @@ belong to the chain, and that the nodes agree.`,
 			if flags.Join.RPC, err = join.ParseEndpoints(rpcURLs); err != nil {
 				return fmt.Errorf("--rpc: %w", err)
 			}
-			if err := flags.applyDefaults(); err != nil {
+			if err := flags.applyDefaults(callerFromFlags(cmd)); err != nil {
 				return err
 			}
 			if err := verifyChain(cmd.Context(), &flags.Options); err != nil {

@@ -34,6 +34,8 @@ type Options struct {
 	Image string
 	// Name is the name of the ValidatorNetwork and of its namespace. It defaults to the profile's name.
 	Name string
+	// SharesNamespace omits the Namespace from a devnet's manifest, because the namespace serves other purposes too.
+	SharesNamespace bool
 	// ChainID is the ID of the chain to create or to join. For a new chain, the default derives from the profile.
 	ChainID string
 	// Join specifies how to join an existing chain. It is nil for a new chain.
@@ -232,7 +234,7 @@ func (o *Options) networkDocuments() ([]*yamlnode.Node, error) {
 	if len(o.FundedAccounts) > 0 {
 		t.trueConditions = append(t.trueConditions, tagFundedAccounts)
 	}
-	if o.Join == nil { // the keys of a joined node control real funds
+	if o.Join == nil && !o.SharesNamespace { // the keys of a joined node control real funds
 		t.trueConditions = append(t.trueConditions, tagOwnsNamespace)
 	}
 	docs = t.filterDocuments(docs)
