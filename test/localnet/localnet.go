@@ -60,6 +60,10 @@ type Options struct {
 	MinGasPrices string
 	// Env has more variables for every node, such as a defect of the demo chain.
 	Env []string
+	// IPs has an address for each account; an unused block of 127.0.0.0/8 by default.
+	IPs []string
+	// Prepare runs before the first node starts, if it is set.
+	Prepare func(*Network)
 }
 
 // Daemon is the program of a Cosmos SDK chain.
@@ -157,7 +161,16 @@ func Start(t testing.TB, opts Options) *Network {
 	}
 	n.runner, err = gobuild.Build(t.Context(), gobuild.Own("cmd/rollcall-node"))
 	require.NoError(t, err)
-	n.make(reserveAddresses(t), opts)
+	if opts.IPs == nil {
+		block := reserveAddresses(t)
+		for i := range opts.Accounts {
+			opts.IPs = append(opts.IPs, fmt.Sprintf("%s.%d", block, i+1))
+		}
+	}
+	n.make(opts)
+	if opts.Prepare != nil {
+		opts.Prepare(n)
+	}
 	t.Cleanup(n.close)
 	for i := range opts.Genesis {
 		n.StartNode(i)
@@ -207,7 +220,7 @@ func (n *Network) StartNode(i int) {
 	f := n.facts[i]
 	args := append([]string{"run", "--home", f.Home, "--memory", filepath.Join(f.Home, "memory"),
 		"--secrets", filepath.Join(f.Home, "config"), "--settings", filepath.Join(f.Home, "settings"), "--genesis", n.dir,
-		"--listen", f.IP, "--ready", f.IP + ":26670", "--", n.program, "start", "--log_no_color"}, n.start...)
+		"--listen", f.IP, "--ready", net.JoinHostPort(f.IP, "26670"), "--", n.program, "start", "--log_no_color"}, n.start...)
 	require.NoError(n.t, n.nodes[i].start(n.runner, args...), "node %d", i)
 }
 

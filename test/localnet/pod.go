@@ -3,6 +3,7 @@ package localnet
 import (
 	"encoding/json"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -16,7 +17,7 @@ import (
 )
 
 // make makes the network, and for each node what its pod would find.
-func (n *Network) make(addresses string, o Options) {
+func (n *Network) make(o Options) {
 	n.t.Helper()
 	program, err := gobuild.Build(n.t.Context(), gobuild.Own("test/localnet/cmd/network"))
 	require.NoError(n.t, err)
@@ -37,12 +38,12 @@ func (n *Network) make(addresses string, o Options) {
 	require.NoError(n.t, json.Unmarshal([]byte(public.Data["network.json"]), &summary))
 	peers := public.Data["persistent_peers"]
 	for i, f := range summary.Nodes {
-		f.Home, f.IP = filepath.Join(n.dir, f.Name), fmt.Sprintf("%s.%d", addresses, i+1)
-		f.RPC, f.REST = "http://"+f.IP+":26657", "http://"+f.IP+":1317"
+		f.Home, f.IP = filepath.Join(n.dir, f.Name), o.IPs[i]
+		f.RPC, f.REST = "http://"+f.host()+":26657", "http://"+f.host()+":1317"
 		n.facts = append(n.facts, f)
 		env := append([]string{"POD_NAME=" + f.Name, "POD_IP=" + f.IP, n.userHome()}, o.Env...)
 		n.nodes = append(n.nodes, &node{logPath: f.Home + ".log", env: env})
-		peers = strings.Replace(peers, f.Name+".validator:", f.IP+":", 1)
+		peers = strings.Replace(peers, f.Name+".validator:", f.host()+":", 1)
 		var secret corev1.Secret
 		require.NoError(n.t, json.Unmarshal(made.Items[i], &secret))
 		for name, content := range secret.Data {
@@ -56,6 +57,9 @@ func (n *Network) make(addresses string, o Options) {
 	n.write(n.dir, "persistent_peers", peers)
 }
 
+// host is the node's address as it precedes a port.
+func (f Node) host() string { return strings.TrimSuffix(net.JoinHostPort(f.IP, ""), ":") }
+
 // settings are the demo's, with the addresses and the pace of this network.
 func (n *Network) settings(f Node, o Options) map[string]string {
 	n.t.Helper()
@@ -68,7 +72,7 @@ func (n *Network) settings(f Node, o Options) map[string]string {
 	all := demo.Data
 	for name, values := range map[string][]string{
 		"config.toml": {`timeout_commit = "1s"`, fmt.Sprintf("timeout_commit = %q", max(o.BlockTime, 0))},
-		"app.toml":    {`"0stake"`, fmt.Sprintf("%q", o.MinGasPrices), "0.0.0.0", f.IP},
+		"app.toml":    {`"0stake"`, fmt.Sprintf("%q", o.MinGasPrices), "0.0.0.0", f.host()},
 	} {
 		for i := 0; i < len(values); i += 2 {
 			require.Contains(n.t, all[name], values[i])
@@ -76,7 +80,7 @@ func (n *Network) settings(f Node, o Options) map[string]string {
 		all[name] = strings.NewReplacer(values...).Replace(all[name])
 	}
 	all["config.toml"] += "rpc.grpc_laddr = \"\"\n" // Celestia's nodes all want the same address for it
-	all["client.toml"] = fmt.Sprintf("chain-id = %q\nkeyring-backend = \"test\"\noutput = \"json\"\nnode = \"tcp://%s:26657\"\n", o.ChainID, f.IP)
+	all["client.toml"] = fmt.Sprintf("chain-id = %q\nkeyring-backend = \"test\"\noutput = \"json\"\nnode = \"tcp://%s:26657\"\n", o.ChainID, f.host())
 	return all
 }
 

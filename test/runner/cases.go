@@ -87,7 +87,7 @@ func cases() []testCase {
 			tests: selection{packages: []string{"./test/lock"}, tags: "integration", run: "AreLinearizable$"}},
 		{name: "chains", tier: extended, script: "test/chains.sh",
 			covers: []string{"internal/chain/cosmos/conformance_test.go", "internal/chain/exec/conformance_test.go"}},
-		{name: "production", tier: extended, setup: []string{buildDaemons + "demo-chain"}, flags: "-timeout 30m",
+		{name: "production", tier: extended, setup: []string{gcc, debian("ip", "iproute2"), buildDaemons + "demo-chain wasmd"}, flags: "-timeout 60m",
 			tests: selection{packages: []string{"./test/localnet"}, tags: "chain,long"}},
 		{name: "browser-page", tier: extended, setup: []string{debian("chromium", "chromium fonts-dejavu-core"), "rm -rf out/board"},
 			flags: "-timeout 10m", tests: selection{packages: []string{"./internal/board"}, tags: "browser"}},

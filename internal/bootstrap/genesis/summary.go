@@ -1,6 +1,6 @@
 package genesis
 
-import "fmt"
+import "net"
 
 // Summary is the content of network.json. It describes a network's validators, and contains no secrets.
 type Summary struct {
@@ -23,8 +23,8 @@ type Node struct {
 
 // PeerAddress returns the node's P2P address, as ID@HOST:PORT.
 func (v Node) PeerAddress(host string) string {
-	const port = 26656
-	return fmt.Sprintf("%s@%s:%d", v.NodeID, host, port)
+	const port = "26656"
+	return v.NodeID + "@" + net.JoinHostPort(host, port)
 }
 
 // Summary returns the network's public description.

@@ -305,7 +305,7 @@ func rpcEndpointOf(host string) chains.Endpoint {
 	if isURL(host) {
 		return chains.Endpoint(host)
 	}
-	return chains.Endpoint(fmt.Sprintf("http://%s:%d", host, RPCPort))
+	return chains.Endpoint("http://" + hostPort(host, RPCPort))
 }
 
 // lastVoteHeight searches a peer for the key's newest vote above the volume's signing state, and returns the vote's

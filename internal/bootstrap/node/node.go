@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -19,7 +20,6 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/atomicfile"
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/genesis"
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/resync"
-	chains "github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
@@ -37,6 +37,8 @@ const (
 	MetricsPort = 26660
 	ReadyPort   = nodeapi.Port // rollcall-node's HTTP port, for the readiness probe and for requests from other nodes
 )
+
+func hostPort(host string, port int) string { return net.JoinHostPort(host, strconv.Itoa(port)) }
 
 // Config holds the paths, addresses and options of rollcall-node.
 type Config struct {
@@ -201,7 +203,7 @@ func (c Config) runOnce(ctx context.Context, outdated *outdatedDataError, log *s
 		return 0, fmt.Errorf("start %s: %w", c.BinaryName, context.Cause(ctx))
 	}
 	m := &monitor{
-		rpc:              chains.Endpoint(fmt.Sprintf("http://%s:%d", c.ListenAddress, RPCPort)),
+		rpc:              rpcEndpointOf(c.ListenAddress),
 		local:            local,
 		usesRemoteSigner: nodeKeys.usesRemoteSigner(),
 		settings:         settings,

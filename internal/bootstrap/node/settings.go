@@ -86,7 +86,7 @@ func (c Config) writeConfigFiles(userFiles settingsFiles, peers []string, remote
 
 // podSettings returns the CometBFT settings that depend on the pod. They override the user's settings.
 func (c Config) podSettings(peers []string, remoteSigner bool) map[string]any {
-	listenAddress := func(port int) string { return fmt.Sprintf("%s:%d", c.ListenAddress, port) }
+	listenAddress := func(port int) string { return hostPort(c.ListenAddress, port) }
 	settings := map[string]any{
 		"moniker":                 c.Name,
 		"priv_validator_key_file": filepath.Join(c.keysDir(), genesis.ConsensusEntry),
@@ -94,7 +94,7 @@ func (c Config) podSettings(peers []string, remoteSigner bool) map[string]any {
 		"rpc":                     map[string]any{"laddr": "tcp://" + listenAddress(RPCPort)},
 		"p2p": map[string]any{
 			"laddr":            "tcp://" + listenAddress(P2PPort),
-			"external_address": fmt.Sprintf("%s:%d", c.IP, P2PPort),
+			"external_address": hostPort(c.IP, P2PPort),
 			"persistent_peers": strings.Join(peers, ","),
 			// Pod IP addresses are private, and several nodes may connect from the same address.
 			"addr_book_strict":   false,

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -115,7 +114,7 @@ var siblingClient = &http.Client{Timeout: requestTimeout, Transport: &http.Trans
 // fetchSnapshotOffer requests a sibling's snapshots. It returns nil if the sibling does not respond, and an empty offer if
 // the sibling's rollcall-node is too old to list snapshots.
 func fetchSnapshotOffer(ctx context.Context, host string) *snapshotOffer {
-	url := "http://" + net.JoinHostPort(host, strconv.Itoa(ReadyPort)) + snapshotOfferPath
+	url := "http://" + hostPort(host, ReadyPort) + snapshotOfferPath
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, http.NoBody)
 	if err != nil {
 		return nil
