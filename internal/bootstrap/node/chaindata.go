@@ -156,14 +156,19 @@ func (d dataSupplier) newStateSync(source trustSource, chunkDir, requestID strin
 // configuredBackends returns the database backends that the node's settings specify. It returns the zero value, which means unknown, if
 // a flag or an environment variable could override the settings.
 func (d dataSupplier) configuredBackends(ctx context.Context) (join.Backends, error) {
-	overrides := strings.ToLower(strings.Join(slices.Concat(d.config.StartArgs, os.Environ()), " "))
-	if strings.Contains(overrides, "db_backend") || strings.Contains(overrides, "db-backend") {
+	if d.config.mayOverrideBackend() {
 		return join.Backends{}, nil
 	}
 	if err := d.config.writeDefaultConfig(ctx, d.binary, d.local.chainID, nil); err != nil {
 		return join.Backends{}, err
 	}
 	return resync.ConfiguredBackends(filepath.Join(d.config.defaultsDir(), "config"), d.config.SettingsDir), nil
+}
+
+// mayOverrideBackend reports whether a flag or an environment variable could select a database backend.
+func (c Config) mayOverrideBackend() bool {
+	overrides := strings.ToLower(strings.Join(slices.Concat(c.StartArgs, os.Environ()), " "))
+	return strings.Contains(overrides, "db_backend") || strings.Contains(overrides, "db-backend")
 }
 
 // trustSource holds the trusted block and the RPC servers with which CometBFT's light client verifies a snapshot.

@@ -183,6 +183,7 @@ func (c Config) runOnce(ctx context.Context, outdated *outdatedDataError, log *s
 	if err := c.checkAndClaimVolume(ctx, local, claim, minState, log); err != nil {
 		return 0, err
 	}
+	c.limitGrowth(pendingSync != nil, log)
 	log.Info(nodeapi.PreparedMessage, // Rollcall parses this line: see nodeapi.Prepared
 		"validator", c.Name,
 		"chain", info.id,
@@ -214,6 +215,14 @@ func (c Config) runOnce(ctx context.Context, outdated *outdatedDataError, log *s
 	}
 	m.dataUnverified.Store(volume.CanRollBack())
 	return c.runChainBinary(ctx, binary, m)
+}
+
+// limitGrowth does the maintenance of the databases for which the chain binary must be stopped. A failure is only logged,
+// because it must not keep a validator from starting.
+func (c Config) limitGrowth(stateSyncs bool, log *slog.Logger) {
+	if err := c.restartSnapshotSeries(stateSyncs); err != nil {
+		log.Warn("the node may not prune its states", "error", err)
+	}
 }
 
 // runChainBinary runs the chain binary together with the monitor. It returns the binary's exit code, or an error that
