@@ -57,6 +57,8 @@ func realMain(args []string) (code int, err error) {
 	flags.StringVar(&config.SettingsDir, "settings", "/settings", "directory where ConfigMap chain-settings is mounted")
 	flags.StringVar(&config.ListenAddress, "listen", "0.0.0.0", "run: address that the chain node listens on")
 	flags.StringVar(&config.ReadyAddress, "ready", ":26670", "run: address of /readyz, which reports whether the node follows its chain")
+	flags.BoolVar(&config.RouteClients, "route-clients", false,
+		"run: forward ports 26671, 26672 and 26673 to the RPC, REST and gRPC of a node that has the whole history")
 	flags.DurationVar(&config.PeerTimeout, "wait", time.Minute,
 		"maximum wait for the first peer's name to resolve, and for a peer to report whether the key is in use")
 	flags.DurationVar(&config.DNSSettleTime, "settle", 10*time.Second, "maximum wait for the other peers' names after the first name resolves")

@@ -58,6 +58,7 @@ func TestANodeOnAnOldChainTakesTheFasterWay(t *testing.T) {
 		breakStateSync = `statesync.trust_period = "1ns"`
 	)
 	n := localnet.Start(t, localnet.Options{Genesis: 1, Accounts: 6, BlockTime: blockTime})
+	introduce(t, n, withoutSetting, outdated, failsOutdated)
 	n.Configure(failsEmpty, "config.toml", breakStateSync)
 	n.Configure(failsOutdated, "config.toml", breakStateSync)
 	require.NoError(t, os.Remove(settingsFile(n, withoutSetting, nodeapi.SyncModeEntry)))
@@ -73,6 +74,7 @@ func TestANodeOnAnOldChainTakesTheFasterWay(t *testing.T) {
 		require.NoError(t, err)
 		stoppedAt[i] = head
 	}
+	hash := sendTokens(t, n)
 	ageChain(t, n, blockTime, n.Height(0)+620)
 
 	for _, i := range []int{empty, withoutSetting, failsEmpty} {
@@ -80,6 +82,8 @@ func TestANodeOnAnOldChainTakesTheFasterWay(t *testing.T) {
 	}
 	n.WaitSynced(empty)
 	require.Greater(t, earliest(t, n, empty), int64(400))
+	require.NoError(t, findTransaction(t.Context(), throughService(t, n, empty), hash))
+	n.WaitSynced(withoutSetting) // the second node with the whole history
 	n.Eventually("the stopped nodes' data to be older than in an ordinary restart", func(context.Context) error {
 		if age := time.Since(stoppedAt[failsOutdated].Time); age < 10*time.Second {
 			return fmt.Errorf("it is %s old", age)

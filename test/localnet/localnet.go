@@ -220,7 +220,7 @@ func (n *Network) StartNode(i int) {
 	f := n.facts[i]
 	args := append([]string{"run", "--home", f.Home, "--memory", filepath.Join(f.Home, "memory"),
 		"--secrets", filepath.Join(f.Home, "config"), "--settings", filepath.Join(f.Home, "settings"), "--genesis", n.dir,
-		"--listen", f.IP, "--ready", net.JoinHostPort(f.IP, "26670"), "--", n.program, "start", "--log_no_color"}, n.start...)
+		"--listen", f.IP, "--ready", net.JoinHostPort(f.IP, "26670"), "--route-clients", "--", n.program, "start", "--log_no_color"}, n.start...)
 	require.NoError(n.t, n.nodes[i].start(n.runner, args...), "node %d", i)
 }
 

@@ -354,6 +354,9 @@ func (o *Options) nodeCommand() []string {
 	if initArgs := strings.Join(p.InitArgs, " "); initArgs != "init" {
 		command = append(command, "--init="+initArgs)
 	}
+	if o.Join == nil {
+		command = append(command, "--route-clients")
+	}
 	command = append(command, o.Join.flags(o.ChainID)...)
 	command = append(command, "--", p.Binary, "start")
 	for _, arg := range p.StartArgs {

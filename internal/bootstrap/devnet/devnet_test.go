@@ -79,7 +79,7 @@ func TestTheFile(t *testing.T) {
 	}
 	set := as[appsv1.StatefulSet](t, all["StatefulSet validator"])
 	require.Nil(t, set.Spec.Replicas, "applying the file again stops nobody")
-	require.Equal(t, []string{"/rollcall/rollcall-node", "run", "--", "pocketd", "start"}, set.Spec.Template.Spec.Containers[0].Command)
+	require.Equal(t, []string{"/rollcall/rollcall-node", "run", "--route-clients", "--", "pocketd", "start"}, set.Spec.Template.Spec.Containers[0].Command)
 	var secrets []string
 	for _, s := range set.Spec.Template.Spec.Volumes[4].Projected.Sources {
 		if s.Secret != nil {
@@ -168,7 +168,7 @@ func TestTextStaysText(t *testing.T) {
 	require.Contains(t, all, "Namespace 1e3")
 	node := as[appsv1.StatefulSet](t, all["StatefulSet validator"]).Spec.Template.Spec.Containers[0]
 	require.Equal(t, "0x10", node.Image)
-	require.Equal(t, []string{"/rollcall/rollcall-node", "run", "--init=genesis init", "--", "a: b #c\n- d", "start", "--wait=1s", "{x: y}", "null"}, node.Command)
+	require.Equal(t, []string{"/rollcall/rollcall-node", "run", "--init=genesis init", "--route-clients", "--", "a: b #c\n- d", "start", "--wait=1s", "{x: y}", "null"}, node.Command)
 	settings := as[corev1.ConfigMap](t, all["ConfigMap chain-settings"])
 	require.Contains(t, settings.Data["genesis.yaml"], "unbonding_time: 60s")
 	require.Contains(t, settings.Data["genesis.yaml"], "kind: Secret")

@@ -119,9 +119,9 @@ spec:
       ports: [{port: 26659}]
     - ports: [{port: 1, endPort: 26658}, {port: 26660, endPort: 65535}, {protocol: UDP}]
     # For a network plugin that ignores endPort.
-    - ports: [{port: 1317}, {port: 9090}, {port: 26656}, {port: 26657}, {port: 26660}, {port: 26670}]
+    - ports: [{port: 1317}, {port: 9090}, {port: 26656}, {port: 26657}, {port: 26660}, {port: 26670}, {port: 26671}, {port: 26672}, {port: 26673}]
 --- !new
-# A single address for clients, which routes to any synced node.
+# A single address for clients. Every pod forwards its connections to a synced node that has the whole history.
 apiVersion: v1
 kind: Service
 metadata:
@@ -131,9 +131,9 @@ metadata:
 spec:
   selector: {app.kubernetes.io/name: <chain>, app.kubernetes.io/component: validator, rollcall.dev/network: <name>}
   ports:
-    - {name: rpc, port: 26657}
-    - {name: rest, port: 1317}
-    - {name: grpc, port: 9090}
+    - {name: rpc, port: 26657, targetPort: rpc}
+    - {name: rest, port: 1317, targetPort: rest}
+    - {name: grpc, port: 9090, targetPort: grpc}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -223,12 +223,17 @@ spec:
           resources: {requests: {cpu: 100m, memory: 256Mi}}
           ports:
             - {name: p2p, containerPort: 26656}
-            - {name: rpc, containerPort: 26657}
-            - !new {name: rest, containerPort: 1317}
-            - !new {name: grpc, containerPort: 9090}
+            - !existing {name: rpc, containerPort: 26657}
+            - !new {name: node-rpc, containerPort: 26657}
+            - !new {name: node-rest, containerPort: 1317}
+            - !new {name: node-grpc, containerPort: 9090}
             - {name: signer, containerPort: 26659} # open only if a remote signer holds the key
             - {name: metrics, containerPort: 26660}
             - {name: ready, containerPort: 26670}
+            # For Service validator-rpc.
+            - !new {name: rpc, containerPort: 26671}
+            - !new {name: rest, containerPort: 26672}
+            - !new {name: grpc, containerPort: 26673}
           # A node is ready when it has blocks and is not catching up. There is no liveness probe on purpose:
           # killing the validators of a halted chain would keep the chain halted.
           readinessProbe:

@@ -56,6 +56,8 @@ type localNode struct {
 	inGenesis bool
 	// peerHosts are the DNS names of the network's other nodes, or the URLs of public RPC nodes.
 	peerHosts []string
+	// retainedBlocks is how many of the latest blocks the network's nodes keep; 0 if they keep all.
+	retainedBlocks int64
 	// initialHeight is the height of the chain's first block.
 	initialHeight int64
 	// resyncRequest is a request to replace the node's chain data. Such a request can carry a height up to which the key must not sign,

@@ -72,6 +72,8 @@ type Config struct {
 	DNSSettleTime time.Duration
 	// SkipDoubleSignGuard starts the node without asking peers whether its key signs elsewhere.
 	SkipDoubleSignGuard bool
+	// RouteClients serves the ports that a Service for clients targets.
+	RouteClients bool
 	// HaltHeight is the halt-height for an upgrade without a governance proposal, or 0.
 	HaltHeight int64
 }
@@ -126,12 +128,13 @@ func (c Config) runOnce(ctx context.Context, outdated *outdatedDataError, log *s
 	laterPeers := append(addedPeers(c.SettingsDir, nodeKeys.nodeID, log), info.laterPeers...)
 	peers := slices.Concat(info.initialPeers, resolvablePeers(ctx, laterPeers))
 	local := localNode{
-		name:          c.Name,
-		address:       nodeKeys.address,
-		chainID:       info.id,
-		inGenesis:     info.inGenesis,
-		peerHosts:     hostsOf(peers),
-		initialHeight: info.initialHeight,
+		name:           c.Name,
+		address:        nodeKeys.address,
+		chainID:        info.id,
+		inGenesis:      info.inGenesis,
+		peerHosts:      hostsOf(peers),
+		initialHeight:  info.initialHeight,
+		retainedBlocks: c.retainedBlocks(),
 	}
 	if info.publicRPC != nil {
 		local.peerHosts = info.publicRPC
@@ -240,6 +243,9 @@ func (c Config) runChainBinary(ctx context.Context, binary string, m *monitor) (
 	background.Go(func() { m.watchStartup(runCtx) })
 	background.Go(func() { m.reportStartupActivity(runCtx) })
 	background.Go(func() { m.run(runCtx, stop) })
+	if c.RouteClients {
+		background.Go(func() { c.routeClients(runCtx, m.local, m.log) })
+	}
 	report := keyReport{log: m.log, usesRemoteSigner: m.usesRemoteSigner, loggedAt: time.Now()}
 	exit, err := supervise(runCtx, binary, append(c.StartArgs, "--home", c.Home), &m.output, report)
 	stop()

@@ -66,7 +66,7 @@ subjects:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: genesis-2c2b1cc0
+  name: genesis-8db71e01
   labels: {app.kubernetes.io/part-of: rollcall, app.kubernetes.io/component: genesis}
 spec:
   # Retries for about ten minutes, which leaves time to fix a cause such as invalid chain-settings.

@@ -15,4 +15,4 @@ spec:
       ports: [{port: 26659}]
     - ports: [{port: 1, endPort: 26658}, {port: 26660, endPort: 65535}, {protocol: UDP}]
     # For a network plugin that ignores endPort.
-    - ports: [{port: 1317}, {port: 9090}, {port: 26656}, {port: 26657}, {port: 26660}, {port: 26670}]
+    - ports: [{port: 1317}, {port: 9090}, {port: 26656}, {port: 26657}, {port: 26660}, {port: 26670}, {port: 26671}, {port: 26672}, {port: 26673}]

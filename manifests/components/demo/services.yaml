@@ -16,7 +16,7 @@ spec:
     - {name: grpc, port: 9090}
     - {name: metrics, port: 26660}
 ---
-# A single address for clients, which routes to any synced node.
+# A single address for clients. Every pod forwards its connections to a synced node that has the whole history.
 apiVersion: v1
 kind: Service
 metadata:
@@ -25,6 +25,6 @@ metadata:
 spec:
   selector: {app.kubernetes.io/name: demo-chain, app.kubernetes.io/component: validator, rollcall.dev/network: demo}
   ports:
-    - {name: rpc, port: 26657}
-    - {name: rest, port: 1317}
-    - {name: grpc, port: 9090}
+    - {name: rpc, port: 26657, targetPort: rpc}
+    - {name: rest, port: 1317, targetPort: rest}
+    - {name: grpc, port: 9090, targetPort: grpc}

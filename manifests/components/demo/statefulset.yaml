@@ -46,7 +46,7 @@ spec:
       containers:
         - name: node
           image: rollcall-demo-chain
-          command: [/usr/bin/rollcall-node, run, --, demo-chain, start, --log_format=json, --log_no_color]
+          command: [/usr/bin/rollcall-node, run, --route-clients, --, demo-chain, start, --log_format=json, --log_no_color]
           env:
             - {name: HOME, value: /tmp}
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
@@ -59,12 +59,16 @@ spec:
           resources: {requests: {cpu: 100m, memory: 256Mi}}
           ports:
             - {name: p2p, containerPort: 26656}
-            - {name: rpc, containerPort: 26657}
-            - {name: rest, containerPort: 1317}
-            - {name: grpc, containerPort: 9090}
+            - {name: node-rpc, containerPort: 26657}
+            - {name: node-rest, containerPort: 1317}
+            - {name: node-grpc, containerPort: 9090}
             - {name: signer, containerPort: 26659} # open only if a remote signer holds the key
             - {name: metrics, containerPort: 26660}
             - {name: ready, containerPort: 26670}
+            # For Service validator-rpc.
+            - {name: rpc, containerPort: 26671}
+            - {name: rest, containerPort: 26672}
+            - {name: grpc, containerPort: 26673}
           # A node is ready when it has blocks and is not catching up. There is no liveness probe on purpose:
           # killing the validators of a halted chain would keep the chain halted.
           readinessProbe:
