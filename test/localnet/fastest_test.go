@@ -53,11 +53,11 @@ func TestANodeOnAnOldChainTakesTheFasterWay(t *testing.T) {
 	const (
 		blockTime = 300 * time.Millisecond
 		// Each node is one case.
-		outdated, empty, withoutSetting, failsEmpty, failsOutdated = 1, 2, 3, 4, 5
+		outdated, empty, withoutSetting, failsEmpty, failsOutdated, neededForHistory = 1, 2, 3, 4, 5, 6
 		// The light client rejects every block under this setting.
 		breakStateSync = `statesync.trust_period = "1ns"`
 	)
-	n := localnet.Start(t, localnet.Options{Genesis: 1, Accounts: 6, BlockTime: blockTime})
+	n := localnet.Start(t, localnet.Options{Genesis: 1, Accounts: 7, BlockTime: blockTime})
 	introduce(t, n, withoutSetting, outdated, failsOutdated)
 	n.Configure(failsEmpty, "config.toml", breakStateSync)
 	n.Configure(failsOutdated, "config.toml", breakStateSync)
@@ -65,8 +65,9 @@ func TestANodeOnAnOldChainTakesTheFasterWay(t *testing.T) {
 
 	n.StartNode(outdated)
 	n.StartNode(failsOutdated)
+	n.StartNode(neededForHistory)
 	stoppedAt := map[int]resync.Head{}
-	for _, i := range []int{outdated, failsOutdated} {
+	for _, i := range []int{outdated, neededForHistory, failsOutdated} {
 		n.WaitSynced(i)
 		require.EqualValues(t, 1, earliest(t, n, i), "on a new chain, a replay is faster")
 		n.StopNode(i, syscall.SIGTERM)
@@ -92,6 +93,7 @@ func TestANodeOnAnOldChainTakesTheFasterWay(t *testing.T) {
 	})
 	n.StartNode(outdated)
 	n.StartNode(failsOutdated)
+	n.StartNode(neededForHistory) // it knows only one sibling
 
 	n.WaitSynced(outdated)
 	require.Greater(t, earliest(t, n, outdated), int64(400))
@@ -103,10 +105,10 @@ func TestANodeOnAnOldChainTakesTheFasterWay(t *testing.T) {
 		return nil
 	})
 
-	for _, i := range []int{withoutSetting, failsEmpty, failsOutdated} {
+	for _, i := range []int{withoutSetting, failsEmpty, failsOutdated, neededForHistory} {
 		n.WaitSynced(i)
 		require.EqualValues(t, 1, earliest(t, n, i), "node %d", i)
-		require.Equal(t, i != withoutSetting, strings.Contains(logOf(t, n, i), "the state sync has failed: replaying the blocks instead"), "node %d", i)
+		require.Equal(t, i == failsEmpty || i == failsOutdated, strings.Contains(logOf(t, n, i), "the state sync has failed: replaying the blocks instead"), "node %d", i)
 	}
 	_, lastStart, _ := strings.Cut(logOf(t, n, failsOutdated), "replaying the blocks instead")
 	require.Regexp(t, fmt.Sprintf(`appHeight\S*?%d\b`, stoppedAt[failsOutdated].Height), lastStart, "the replay continues from the previous data")

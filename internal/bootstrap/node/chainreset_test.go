@@ -170,9 +170,11 @@ func TestAStateSyncDoesNotReplaceAVolumeOfAPreviousHistory(t *testing.T) {
 		c := site(t)
 		c.SkipDoubleSignGuard = true
 		write(t, filepath.Join(c.SettingsDir, nodeapi.SyncModeEntry), nodeapi.SyncFastest)
-		host := addSibling(t, c)
-		recorded(t, host, fakeBlocks{afterReset, 1, offered + 10}.answer)
-		serveMockOffer(t, host, offered)
+		for range 2 { // with fewer siblings, the node keeps its history
+			host := addSibling(t, c)
+			recorded(t, host, fakeBlocks{afterReset, 1, offered + 10}.answer)
+			serveMockOffer(t, host, offered)
+		}
 		fakeBlocks{history, 1, 12}.store(t, c.Home)
 
 		var log bytes.Buffer

@@ -25,3 +25,15 @@ func (c Config) retainedBlocks() int64 {
 func (n localNode) hasWholeHistory(p peer) bool {
 	return p.Earliest <= max(1, n.initialHeight) || n.retainedBlocks > 0 && p.Height-p.Earliest >= n.retainedBlocks-maxInSyncLag
 }
+
+// canSpareHistory reports whether this node may give up its old blocks to catch up faster. Two siblings must have the
+// whole history, so that clients still find it while one of them restarts.
+func (n localNode) canSpareHistory(report siblingReport) bool {
+	complete := 0
+	for _, s := range report.siblings {
+		if n.hasWholeHistory(s.peer) {
+			complete++
+		}
+	}
+	return complete >= 2
+}

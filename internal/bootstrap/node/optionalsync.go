@@ -110,7 +110,11 @@ func (d dataSupplier) stateSyncInsteadOfReplay(ctx context.Context) *stateSync {
 	if err != nil || time.Since(head.Time) < minBlockAgeForStateSync {
 		return nil
 	}
-	return d.stateSyncIfFaster(ctx, d.local.querySiblings(ctx), head.Height)
+	siblings := d.local.querySiblings(ctx)
+	if !d.local.canSpareHistory(siblings) {
+		return nil
+	}
+	return d.stateSyncIfFaster(ctx, siblings, head.Height)
 }
 
 // skipsUpgradeOrHalt reports whether a state sync would take a node past an upgrade or a halt height. The pod may

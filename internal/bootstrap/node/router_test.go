@@ -45,3 +45,10 @@ func TestTheRetentionIsReadAsTheChainReadsIt(t *testing.T) {
 		require.Equal(t, want, c.retainedBlocks(), text)
 	}
 }
+
+func TestANodeGivesUpItsHistoryOnlyIfTwoSiblingsHaveIt(t *testing.T) {
+	t.Parallel()
+	complete, synced := sibling{peer: peer{Node: chains.Node{Earliest: 1, Height: 900}}}, sibling{peer: peer{Node: chains.Node{Earliest: 601, Height: 900}}}
+	require.False(t, localNode{}.canSpareHistory(siblingReport{siblings: []sibling{complete, synced, synced}}))
+	require.True(t, localNode{}.canSpareHistory(siblingReport{siblings: []sibling{complete, synced, complete}}))
+}
