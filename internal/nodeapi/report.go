@@ -78,6 +78,8 @@ type Prepared struct {
 	// has not done so. A node does that if it is so far behind that a state sync is faster than a replay of the missing
 	// blocks.
 	SetAsideHeight int64 `json:"setAsideHeight,omitempty"`
+	// FailedSync is why such a state sync has failed, if the node replays the blocks instead.
+	FailedSync string `json:"failedSync,omitempty"`
 	// UnknownSettings has warnings about settings that the user has specified, but that do not occur in the chain
 	// binary's default configuration files.
 	UnknownSettings []string `json:"unknownSettings,omitempty"`

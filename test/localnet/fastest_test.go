@@ -36,9 +36,16 @@ func ageChain(t *testing.T, n *localnet.Network, blockTime time.Duration, height
 		n.StartNode(0)
 	}
 	restartWith(strings.Replace(string(usual), fmt.Sprintf("timeout_commit = %q", blockTime), `timeout_commit = "1ms"`, 1))
-	n.WaitHeight(0, height)
+	awaitManyBlocks(n, 0, height)
 	restartWith(string(usual))
 	n.WaitHeight(0, height)
+}
+
+// awaitManyBlocks waits for a height for as long as node i advances.
+func awaitManyBlocks(n *localnet.Network, i int, height int64) {
+	for reached := int64(0); reached < height; {
+		reached = n.WaitHeight(i, min(height, reached+50))
+	}
 }
 
 func logOf(t *testing.T, n *localnet.Network, i int) string {
@@ -84,6 +91,7 @@ func TestANodeOnAnOldChainTakesTheFasterWay(t *testing.T) {
 	n.WaitSynced(empty)
 	require.Greater(t, earliest(t, n, empty), int64(400))
 	require.NoError(t, findTransaction(t.Context(), throughService(t, n, empty), hash))
+	awaitManyBlocks(n, withoutSetting, n.Height(0))
 	n.WaitSynced(withoutSetting) // the second node with the whole history
 	n.Eventually("the stopped nodes' data to be older than in an ordinary restart", func(context.Context) error {
 		if age := time.Since(stoppedAt[failsOutdated].Time); age < 10*time.Second {
@@ -106,10 +114,11 @@ func TestANodeOnAnOldChainTakesTheFasterWay(t *testing.T) {
 	})
 
 	for _, i := range []int{withoutSetting, failsEmpty, failsOutdated, neededForHistory} {
-		n.WaitSynced(i)
+		awaitManyBlocks(n, i, n.Height(0))
 		require.EqualValues(t, 1, earliest(t, n, i), "node %d", i)
 		require.Equal(t, i == failsEmpty || i == failsOutdated, strings.Contains(logOf(t, n, i), "the state sync has failed: replaying the blocks instead"), "node %d", i)
 	}
+	require.NotEmpty(t, nodeapi.ParseReports(logOf(t, n, failsEmpty)).Prepared.FailedSync)
 	_, lastStart, _ := strings.Cut(logOf(t, n, failsOutdated), "replaying the blocks instead")
 	require.Regexp(t, fmt.Sprintf(`appHeight\S*?%d\b`, stoppedAt[failsOutdated].Height), lastStart, "the replay continues from the previous data")
 }

@@ -91,8 +91,8 @@ func (d dataSupplier) fillEmptyVolume(ctx context.Context) (*stateSync, error) {
 	if d.config.Join.ChainID != "" {
 		return d.replaceData(ctx, nodeapi.ResyncRequest{SnapshotURL: d.config.Join.SnapshotURL, SHA256: d.config.Join.SnapshotSHA256}, "")
 	}
-	siblings := d.local.querySiblings(ctx) // the other nodes of the same ValidatorNetwork
-	if siblings.checkCatchUp(0) != nil {   // an upgrade or pruning prevents a replay from the genesis
+	siblings := d.awaitSiblings(ctx)
+	if siblings.checkCatchUp(0) != nil { // an upgrade or pruning prevents a replay from the genesis
 		sync, err := d.replaceData(ctx, nodeapi.ResyncRequest{}, "")
 		if err == nil || ctx.Err() != nil {
 			return sync, err

@@ -81,11 +81,15 @@ type Config struct {
 // Run prepares the volume, runs the chain binary until it exits, and returns the binary's exit code. It returns an
 // error if the binary was not started, or has failed with changed settings (exit code ExitBadSettings).
 func Run(ctx context.Context, c Config, log *slog.Logger) (code int, err error) {
-	code, err = c.runOnce(ctx, nil, log)
-	var abandoned *abandonedSyncError
-	if errors.As(err, &abandoned) {
-		log.Warn("the state sync has failed: replaying the blocks instead", "reason", abandoned.Error())
+	for {
 		code, err = c.runOnce(ctx, nil, log)
+		abandoned, triesAgain := errors.AsType[*abandonedSyncError](err)
+		if !triesAgain {
+			break
+		}
+		if err := c.recordFailedSync(abandoned, log); err != nil {
+			return 0, err
+		}
 	}
 	// Data that is too old to catch up is replaced only after the binary has failed on it. For example, data from before a chain
 	// upgrade is still usable if the pod has the binary from before that upgrade.
@@ -202,6 +206,7 @@ func (c Config) runOnce(ctx context.Context, outdated *outdatedDataError, log *s
 		"joined", c.Join.ChainID != "",
 		"reverts", true, // this version of rollcall-node can roll back a resync whose new data does not work
 		"unknownSettings", unknownWarnings,
+		"failedSync", c.reasonForReplay(pendingSync),
 		"setAsideHeight", pendingSync.setAsideHeight())
 	if ctx.Err() != nil { // a termination signal has arrived during the preparation
 		return 0, fmt.Errorf("start %s: %w", c.BinaryName, context.Cause(ctx))

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -21,7 +22,7 @@ import (
 
 // This file implements the sync mode "fastest": an optional state sync for a node that could also replay its
 // missing blocks. The snapshot comes from a sibling, which is another node of the same ValidatorNetwork. The node
-// never waits for a snapshot, and replays the blocks if the state sync fails.
+// does not wait for a first snapshot, and replays the blocks if the state sync keeps failing.
 
 const (
 	// replayPerBlock is how long a node with few resources takes to download and execute an empty block.
@@ -32,6 +33,8 @@ const (
 	restorePerMiB = time.Second
 	// minStateSyncTime lets a state sync search for snapshots several times before the node abandons it.
 	minStateSyncTime = 30 * time.Second
+	// maxSyncAttempts limits a pod's attempts. An attempt fails if a sibling that verifies the snapshot restarts.
+	maxSyncAttempts = 3
 	// minBlockAgeForStateSync is how old the last block must be before the node considers a state sync. An ordinary restart
 	// therefore sends no requests to the siblings.
 	minBlockAgeForStateSync = 10 * time.Second
@@ -54,10 +57,49 @@ func (c Config) prefersFastestSync(log *slog.Logger) bool {
 	return mode == nodeapi.SyncFastest
 }
 
-// stateSyncAttemptFile returns the path of a file that records that this pod has begun an optional state sync. The file
-// outlives the container but not the pod. A pod therefore tries only once, even if the import kills its container.
-func (c Config) stateSyncAttemptFile() string {
-	return filepath.Join(c.MemoryDir, "state_sync_attempted")
+// syncAttempts records a pod's optional state syncs. Its file outlives the container but not the pod, so the attempts are
+// limited even if the import kills the container.
+type syncAttempts struct {
+	Count int `json:"count"`
+	// Failure is why the last attempt has failed; empty if it has not, or if its container was killed.
+	Failure string `json:"failure,omitempty"`
+}
+
+func (c Config) syncAttemptsFile() string { return filepath.Join(c.MemoryDir, "state_sync_attempts") }
+
+func (c Config) readSyncAttempts() (attempts syncAttempts) {
+	raw, _ := os.ReadFile(c.syncAttemptsFile()) // without the file, the pod has made no attempt
+	_ = json.Unmarshal(raw, &attempts)
+	return attempts
+}
+
+func (c Config) saveSyncAttempts(attempts syncAttempts) error {
+	raw, err := json.Marshal(attempts)
+	if err != nil {
+		return err
+	}
+	return atomicfile.Write(c.syncAttemptsFile(), raw)
+}
+
+// recordFailedSync records and logs a failed attempt.
+func (c Config) recordFailedSync(failure *abandonedSyncError, log *slog.Logger) error {
+	attempts := c.readSyncAttempts()
+	attempts.Failure = failure.cause
+	if failure.isFinal || attempts.Count >= maxSyncAttempts {
+		attempts.Count = maxSyncAttempts
+		log.Warn("the state sync has failed: replaying the blocks instead", "reason", failure.cause)
+	} else {
+		log.Warn("the state sync has failed: trying again", "reason", failure.cause)
+	}
+	return c.saveSyncAttempts(attempts)
+}
+
+// reasonForReplay returns why the pod has given up its state syncs; empty if it has not, or if sync is another attempt.
+func (c Config) reasonForReplay(sync *stateSync) string {
+	if sync != nil {
+		return ""
+	}
+	return c.readSyncAttempts().Failure
 }
 
 // syncEstimate compares the two ways to reach the height of a snapshot.
@@ -93,11 +135,7 @@ func (e syncEstimate) stateSyncTimeout() time.Duration {
 
 // allowsOptionalStateSync reports whether this start is allowed to use an optional state sync.
 func (d dataSupplier) allowsOptionalStateSync() bool {
-	if d.config.Join.ChainID != "" || !d.config.prefersFastestSync(d.log) {
-		return false
-	}
-	_, err := os.Stat(d.config.stateSyncAttemptFile())
-	return errors.Is(err, fs.ErrNotExist)
+	return d.config.Join.ChainID == "" && d.config.prefersFastestSync(d.log) && d.config.readSyncAttempts().Count < maxSyncAttempts
 }
 
 // stateSyncInsteadOfReplay prepares an optional state sync for a volume that has chain data. It returns nil if the node
@@ -137,35 +175,43 @@ func (d dataSupplier) stateSyncIfFaster(ctx context.Context, siblings siblingRep
 	if d.config.checkChainNotReset(ctx, d.local) != nil {
 		return nil
 	}
-	trust, found := trustNewestSnapshot(ctx, siblings)
-	if !found {
+	trust, err := d.awaitSnapshot(ctx, nodeapi.ResyncRequest{}) // returns at once, unless a sibling has just stopped
+	if err != nil {
+		d.replayInstead(err)
 		return nil
 	}
 	chunkDir, err := d.volume.BeginOptionalStateSync(height)
 	if err != nil {
-		d.log.Warn("cannot prepare a state sync: replaying the blocks", "error", err)
+		d.replayInstead(err)
 		return nil
 	}
 	d.log.Info("a state sync is faster than a replay", "height", height, "snapshotHeight", newest.height,
 		"estimatedReplay", estimate.replayTime.Round(time.Second).String())
 	sync := d.newStateSync(trust, chunkDir, "")
-	sync.optional = &optionalSync{previousHeight: height, timeout: estimate.stateSyncTimeout(), attemptFile: d.config.stateSyncAttemptFile()}
+	sync.optional = &optionalSync{previousHeight: height, timeout: estimate.stateSyncTimeout(), config: d.config}
 	return sync
+}
+
+// replayInstead records why the node cannot begin a state sync that would be faster than a replay.
+func (d dataSupplier) replayInstead(cause error) {
+	if err := d.config.recordFailedSync(abandonSync(cause), d.log); err != nil {
+		d.log.Warn("failed to record the attempt", "error", err)
+	}
 }
 
 // optionalSync holds the additional state of a stateSync that the node may abandon in favor of a replay.
 type optionalSync struct {
 	previousHeight int64 // last block of the data that was moved aside; 0 if the volume was empty
 	timeout        time.Duration
-	attemptFile    string
+	config         Config
 	startedAt      time.Time
 }
 
-// begin records the pod's only attempt. Call it right before the chain binary starts, so that an earlier failure,
-// such as a refusal by the double-sign guard, does not use up the attempt.
+// begin counts an attempt. Call it right before the chain binary starts, so that an earlier failure, such as a refusal
+// by the double-sign guard, does not use up an attempt.
 func (o *optionalSync) begin() error {
 	o.startedAt = time.Now()
-	return atomicfile.Write(o.attemptFile, nil)
+	return o.config.saveSyncAttempts(syncAttempts{Count: o.config.readSyncAttempts().Count + 1})
 }
 
 // checkTimeout returns an error once the state sync has used up its time.
@@ -176,10 +222,21 @@ func (o *optionalSync) checkTimeout(now time.Time) error {
 	return fmt.Errorf("the state sync has not finished within %s", o.timeout.Round(time.Second))
 }
 
-// abandonedSyncError reports that the node has abandoned an optional state sync, and must replay the blocks instead.
-type abandonedSyncError struct{ cause string }
+// abandonedSyncError reports that the node has abandoned an attempt at an optional state sync.
+type abandonedSyncError struct {
+	cause   string
+	isFinal bool // the node replays the blocks, and does not try again
+}
 
 func (e *abandonedSyncError) Error() string { return e.cause }
+
+// abandonSync returns the error for a final failure. It omits the advice of cause, which assumes that a replay is impossible.
+func abandonSync(cause error) *abandonedSyncError {
+	if classified, ok := errors.AsType[*fault.Error](cause); ok {
+		cause = classified.Err
+	}
+	return &abandonedSyncError{cause: cause.Error(), isFinal: true}
+}
 
 // optionalSyncFailure returns why the chain binary has exited during an optional state sync. It returns nil if no
 // optional state sync was in progress, or if the pod is stopping.
@@ -189,15 +246,13 @@ func (m *monitor) optionalSyncFailure(ctx context.Context, exit exitStatus) *aba
 	}
 	// Without its remote signer, the chain binary exits before it has tried to sync.
 	if m.output.symptoms().kind == nodelog.SignerMissing {
-		_ = os.Remove(m.stateSync.optional.attemptFile) // this start does not count as the pod's attempt
+		_ = os.Remove(m.settings.config.syncAttemptsFile()) // this start does not count as an attempt
 		return nil
 	}
-	var classified *fault.Error
-	switch {
-	case errors.As(m.failure, &classified): // omit the error's advice, which assumes that a replay is impossible
-		return &abandonedSyncError{classified.Err.Error()}
-	case m.failure != nil:
-		return &abandonedSyncError{m.failure.Error()}
+	if m.failure == nil {
+		return &abandonedSyncError{cause: exit.String()}
 	}
-	return &abandonedSyncError{exit.String()}
+	abandoned := abandonSync(m.failure)
+	abandoned.isFinal = !fault.HasCode(m.failure, fault.Transient)
+	return abandoned
 }

@@ -137,17 +137,19 @@ func TestAStateSyncFromSiblingsPostponesTheFastNodeIndex(t *testing.T) {
 	}
 }
 
-func TestAPodTriesAnOptionalStateSyncOnceAndForALimitedTime(t *testing.T) {
+func TestAPodTriesAnOptionalStateSyncThreeTimesAndForALimitedTime(t *testing.T) {
 	t.Parallel()
 	c := Config{SettingsDir: t.TempDir(), MemoryDir: t.TempDir()}
 	write(t, filepath.Join(c.SettingsDir, nodeapi.SyncModeEntry), nodeapi.SyncFastest)
 	d := dataSupplier{config: c, log: discardLogger}
-	require.True(t, d.allowsOptionalStateSync())
 
 	volume, err := resync.Open(t.TempDir(), discardLogger)
 	require.NoError(t, err)
-	optional := &optionalSync{timeout: estimateSync(0, 1, snapshot{height: 10_001}).stateSyncTimeout(), attemptFile: c.stateSyncAttemptFile()}
-	require.NoError(t, optional.begin())
+	optional := &optionalSync{timeout: estimateSync(0, 1, snapshot{height: 10_001}).stateSyncTimeout(), config: c}
+	for range 3 {
+		require.True(t, d.allowsOptionalStateSync())
+		require.NoError(t, optional.begin())
+	}
 	require.False(t, d.allowsOptionalStateSync(), "the next container of this pod replays")
 
 	sync := stateSync{volume: volume, optional: optional}
@@ -155,4 +157,10 @@ func TestAPodTriesAnOptionalStateSyncOnceAndForALimitedTime(t *testing.T) {
 	require.NoError(t, err)
 	_, err = sync.checkProgress(sample{takenAt: optional.startedAt.Add(3 * time.Minute)}, symptoms{}, c.Name)
 	require.EqualError(t, err, "the state sync has not finished within 2m0s")
+
+	d.config.MemoryDir = t.TempDir()
+	d.replayInstead(err)
+	require.False(t, d.allowsOptionalStateSync(), "a replay is faster than another attempt")
+	require.Equal(t, err.Error(), d.config.reasonForReplay(nil))
+	require.Empty(t, d.config.reasonForReplay(&sync))
 }

@@ -76,6 +76,19 @@ func (n localNode) querySiblings(ctx context.Context) (report siblingReport) {
 	return report
 }
 
+// awaitSiblings is like querySiblings, but a node that was added to the network waits until a sibling responds. Otherwise
+// the node would take a restart of its siblings for a new chain, and replay every block.
+func (d dataSupplier) awaitSiblings(ctx context.Context) (report siblingReport) {
+	deadline := time.Now().Add(d.config.PeerTimeout)
+	for range ticks(ctx, pollInterval) {
+		report = d.local.querySiblings(ctx)
+		if _, responds := report.shortestSnapshotInterval(); responds || d.local.inGenesis || time.Now().After(deadline) {
+			break
+		}
+	}
+	return report
+}
+
 // outdatedDataError reports that a node cannot catch up block by block from its chain data, and needs a state sync.
 type outdatedDataError struct {
 	height int64

@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
+	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -144,6 +145,7 @@ func (t *slowStartTracker) measureNodes(ctx context.Context, states *workload.No
 			log, _ := workload.LogTail(ctx, t.session.Clients, pod) // if the log is unreadable, the progress is unknown
 			start.recordLog(pod, log)
 		case node.CatchingUp || !workload.IsReady(pod):
+			t.reportFailedSync(ctx, pod, start)
 			start.recordBlockSync(catchUpSample{at: t.session.Now(), node: node, head: head()})
 			if !node.CatchingUp && !start.madeProgress { // something else keeps the pod from being ready
 				start.phase = ""
@@ -151,6 +153,17 @@ func (t *slowStartTracker) measureNodes(ctx context.Context, states *workload.No
 		default:
 			start.hasSynced = true
 		}
+	}
+}
+
+// reportFailedSync warns once if a pod replays blocks because its state sync has failed.
+func (t *slowStartTracker) reportFailedSync(ctx context.Context, pod *corev1.Pod, start *slowStart) {
+	if len(start.catchUp.samples) > 0 || !nodepod.UsesWrapper(workload.NodeContainer(pod)) {
+		return
+	}
+	log, _ := workload.LogHead(ctx, t.session.Clients, pod) // an unreadable log has no report
+	if prepared := nodeapi.ParseReports(log).Prepared; prepared != nil && prepared.FailedSync != "" {
+		t.session.Log.Warn("pod "+pod.Name+" replays the blocks, because its state sync has failed", "cause", prepared.FailedSync)
 	}
 }
 
