@@ -210,11 +210,8 @@ func podOf(t *testing.T, n *localnet.Network, file string) (start func()) {
 
 	program, err := gobuild.Build(t.Context(), gobuild.Own("cmd/rollcall-node"))
 	require.NoError(t, err)
-	binary, err := localnet.Binary(t.Context())
-	require.NoError(t, err)
-	require.NoError(t, os.Symlink(binary, filepath.Join(dir, "demo-chain")))
-
 	command := set.Spec.Template.Spec.Containers[0].Command
+	require.NoError(t, os.Symlink(n.ChainBinary(), filepath.Join(dir, command[slices.Index(command, "--")+1])))
 	require.Equal(t, []string{"/rollcall/rollcall-node", "run"}, command[:2])
 	args := slices.Concat(command[1:2], []string{
 		"--home=" + dir + "/home", "--memory=" + dir + "/memory", "--secrets=" + dir + "/secrets", "--genesis=" + dir + "/genesis", "--settings=" + dir + "/settings", "--ready=" + ip + ":26670", "--listen=" + ip,

@@ -4,7 +4,9 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/stretchr/testify/require"
 )
@@ -75,9 +77,12 @@ func (n *Network) send(i int, args ...string) (hash string) {
 	n.t.Helper()
 	n.importOperator(i)
 	args = append([]string{"tx"}, args...)
+	if !slices.ContainsFunc(args, func(arg string) bool { return strings.HasPrefix(arg, "--gas=") }) {
+		args = append(args, "--gas=400000")
+	}
 	// These are flags because pocketd ignores the client.toml of --home.
 	args = append(args, "--keyring-backend=test", "--chain-id", n.ChainID, "--node", n.facts[i].RPC)
-	out := n.CLI(i, "", append(args, "--from", "operator", "--gas", "400000", "--yes", "--output", "json")...)
+	out := n.CLI(i, "", append(args, "--from", "operator", "--yes", "--output", "json")...)
 	var sent struct {
 		Hash string `json:"txhash"`
 		Code int    `json:"code"`

@@ -62,9 +62,12 @@ func serveMockOffer(t *testing.T, host string, height int64) {
 	t.Helper()
 	listener, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", net.JoinHostPort(host, strconv.Itoa(ReadyPort)))
 	require.NoError(t, err)
-	s := &httptest.Server{Listener: listener, Config: &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	mux := http.NewServeMux()
+	mux.Handle(codePath, serveCodeFiles(t.TempDir()))
+	mux.HandleFunc(snapshotOfferPath, func(w http.ResponseWriter, _ *http.Request) {
 		_ = json.NewEncoder(w).Encode(snapshotOffer{Interval: 10, Heights: []int64{height}})
-	})}}
+	})
+	s := &httptest.Server{Listener: listener, Config: &http.Server{Handler: mux}}
 	s.Start()
 	t.Cleanup(s.Close)
 }

@@ -77,7 +77,12 @@ func newCasePod(t *testing.T, c nodecases.Case, host int) *casePod {
 	recorded(t, peer, p.answerAsPeer)
 	serveMockOffer(t, peer, nodecases.Height-10)
 	var blocks atomic.Int64
-	recorded(t, p.ListenAddress, func(_, _, _ string) string { return p.answerAsNode(nodecases.Height + blocks.Add(blocksToConfirmData)) })
+	recorded(t, p.ListenAddress, func(method, _, _ string) string {
+		if method == "abci_query" {
+			return mockResult(`{"response":{"code":6,"codespace":"sdk","log":"unknown query path","height":"0"}}`)
+		}
+		return p.answerAsNode(nodecases.Height + blocks.Add(blocksToConfirmData))
+	})
 	if !c.NewVolume {
 		p.useVolume(t)
 	}

@@ -150,7 +150,7 @@ func (d dataSupplier) newStateSync(source trustSource, chunkDir, requestID strin
 		// round trips for each block. A short flush timeout makes those round trips faster.
 		config["p2p"] = map[string]any{"flush_throttle_timeout": "10ms"}
 	}
-	return &stateSync{volume: d.volume, requestID: requestID, settings: config, searchTimeout: 2 * d.config.PeerTimeout}
+	return &stateSync{volume: d.volume, requestID: requestID, settings: config, siblingHosts: source.siblingHosts, searchTimeout: 2 * d.config.PeerTimeout}
 }
 
 // configuredBackends returns the database backends that the node's settings specify. It returns the zero value, which means unknown, if
@@ -175,6 +175,7 @@ func (c Config) mayOverrideBackend() bool {
 type trustSource struct {
 	trustedBlock join.TrustedBlock
 	rpcServers   []string
+	siblingHosts []string // the siblings that have executed the trusted block
 }
 
 // findTrustSource returns the trusted block and the RPC servers for a state sync. On a chain that Rollcall has created,

@@ -24,7 +24,7 @@ func TestAStateSyncSearchesForTwiceTheWait(t *testing.T) {
 	var seen symptoms
 	seen.stateSync.Searching = true
 	searchAt := func(second int64) error {
-		_, err := y.checkProgress(sample{takenAt: time.Unix(second, 0)}, seen, "validator-0")
+		err := y.checkProgress(sample{takenAt: time.Unix(second, 0)}, seen, "validator-0")
 		return err
 	}
 	require.NoError(t, searchAt(0))

@@ -42,7 +42,7 @@ type monitor struct {
 	log              *slog.Logger
 
 	// These fields need no lock: until the method run has returned, only its goroutine uses them.
-	stateSync *stateSync // the state sync in progress; nil once the node has a block
+	stateSync *stateSync // the state sync in progress; nil once it has ended
 	// verification tracks whether the new chain data works, after a resync has replaced the data.
 	verification      *verification
 	failure           error     // the problem with the chain data for which run has stopped the chain binary; otherwise nil
@@ -52,6 +52,7 @@ type monitor struct {
 	// dataUnverified is true while the new data of a resync is not proven to work, so that a rollback to the previous data is still
 	// possible.
 	dataUnverified atomic.Bool
+	syncing        atomic.Bool // stateSync is not nil
 
 	mu             sync.Mutex
 	progress       progress
@@ -116,16 +117,7 @@ func (m *monitor) checkData(ctx context.Context, current sample, logged symptoms
 			WithAdvice("replace the data: %s", remedy.Resync(config.Name))
 	}
 	if m.stateSync != nil {
-		done, err := m.stateSync.checkProgress(current, logged, config.Name)
-		// An optional state sync is one that the node has chosen only to save time. The blocks right after its snapshot are enough to
-		// prove that the data works.
-		if done && m.stateSync.optional != nil {
-			m.verification.startAtSnapshot(current.status.Earliest)
-		}
-		if done {
-			m.stateSync = nil
-		}
-		return err
+		return m.checkStateSync(ctx, current, logged)
 	}
 	m.mu.Lock()
 	stalled := !m.settingsProven && m.progress.startupTime > 0 && m.progress.describeStall() != ""
@@ -142,6 +134,26 @@ func (m *monitor) checkData(ctx context.Context, current sample, logged symptoms
 		return outdated
 	}
 	return nil
+}
+
+// checkStateSync follows a state sync, which ends once the node has a block and the code of its contracts.
+func (m *monitor) checkStateSync(ctx context.Context, current sample, logged symptoms) error {
+	sync := m.stateSync
+	done, err := m.completeContractCode(ctx, current)
+	if err != nil {
+		return err
+	}
+	if !done {
+		return sync.checkProgress(current, logged, m.local.name)
+	}
+	// An optional state sync is one that the node has chosen only to save time. The blocks right after its snapshot are enough to
+	// prove that the data works.
+	if sync.optional != nil {
+		m.verification.startAtSnapshot(current.status.Earliest)
+	}
+	m.stateSync = nil
+	m.syncing.Store(false)
+	return sync.volume.MarkSynced()
 }
 
 // checkDataOutdated returns an error if a node that has failed or stalled at a height needs a state sync to catch up.
@@ -306,7 +318,7 @@ func (m *monitor) unreadyReason() string {
 	if logged.consensusFailed && logged.kind != nodelog.UpgradeNeeded && !m.isPlannedHalt(logged) {
 		return "consensus has failed: " + logged.cause
 	}
-	if m.dataUnverified.Load() {
+	if m.dataUnverified.Load() || m.syncing.Load() {
 		return "the new chain data is not proven to work yet"
 	}
 	m.mu.Lock()

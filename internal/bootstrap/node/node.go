@@ -222,6 +222,7 @@ func (c Config) runOnce(ctx context.Context, outdated *outdatedDataError, log *s
 		verification:     &verification{volume: volume, requestID: request.ID, stallTimeout: 2 * c.PeerTimeout},
 	}
 	m.dataUnverified.Store(volume.CanRollBack())
+	m.syncing.Store(pendingSync != nil)
 	return c.runChainBinary(ctx, binary, m)
 }
 
@@ -259,6 +260,11 @@ func (c Config) runChainBinary(ctx context.Context, binary string, m *monitor) (
 		return 0, err
 	}
 	m.recordPlannedHalt(m.output.symptoms())
+	if errors.Is(m.failure, errMissingCode) {
+		if err := c.rejectSyncedData(); err != nil {
+			return 0, err
+		}
+	}
 	if abandoned := m.optionalSyncFailure(ctx, exit); abandoned != nil {
 		return 0, abandoned
 	}

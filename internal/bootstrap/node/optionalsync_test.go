@@ -153,9 +153,9 @@ func TestAPodTriesAnOptionalStateSyncThreeTimesAndForALimitedTime(t *testing.T) 
 	require.False(t, d.allowsOptionalStateSync(), "the next container of this pod replays")
 
 	sync := stateSync{volume: volume, optional: optional}
-	_, err = sync.checkProgress(sample{takenAt: optional.startedAt.Add(time.Minute)}, symptoms{}, c.Name)
+	err = sync.checkProgress(sample{takenAt: optional.startedAt.Add(time.Minute)}, symptoms{}, c.Name)
 	require.NoError(t, err)
-	_, err = sync.checkProgress(sample{takenAt: optional.startedAt.Add(3 * time.Minute)}, symptoms{}, c.Name)
+	err = sync.checkProgress(sample{takenAt: optional.startedAt.Add(3 * time.Minute)}, symptoms{}, c.Name)
 	require.EqualError(t, err, "the state sync has not finished within 2m0s")
 
 	d.config.MemoryDir = t.TempDir()

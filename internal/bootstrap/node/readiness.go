@@ -22,11 +22,12 @@ const maxProbeDelay, probePollInterval = 900 * time.Millisecond, 100 * time.Mill
 // serveHTTP runs rollcall-node's HTTP server. /readyz returns 200 while the node has blocks, is not catching up,
 // is not behind its peers, and has no consensus failure. If the chain halts for lack of a quorum, all nodes stay
 // ready, so that Services still reach the validators that the chain needs to resume. The server also serves the
-// node's list of snapshots, its chain data, and the digest of its settings.
+// node's list of snapshots, the code of its contracts, its chain data, and the digest of its settings.
 func serveHTTP(ctx context.Context, address string, m *monitor) {
 	mux := http.NewServeMux()
 	mux.Handle("GET /readyz", readinessHandler(m))
 	mux.Handle("GET "+snapshotOfferPath, serveSnapshotOffer(m.settings.config.Home, m.settings.config.configuredSnapshotInterval()))
+	mux.Handle("GET "+codePath, serveCodeFiles(m.settings.config.Home))
 	mux.Handle("GET "+nodeapi.DataPath, serveData(m))
 	mux.HandleFunc("GET "+nodeapi.SettingsPath, func(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprint(w, nodeapi.SettingsDigest(m.settings.activeFiles()))

@@ -144,7 +144,7 @@ func TestAStateSyncThatGetsNowhereIsReported(t *testing.T) {
 		}
 		y := stateSync{volume: v, searchTimeout: 2 * time.Minute}
 		for minute := range int64(4) {
-			_, err = y.checkProgress(sample{takenAt: time.Unix(60*minute, 0)}, out.symptoms(), "validator-0")
+			err = y.checkProgress(sample{takenAt: time.Unix(60*minute, 0)}, out.symptoms(), "validator-0")
 		}
 		if want == "" {
 			require.NoError(t, err)

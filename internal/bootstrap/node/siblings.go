@@ -156,9 +156,9 @@ func (r siblingReport) shortestSnapshotInterval() (blocks int64, known bool) {
 	return blocks, known
 }
 
-// awaitSnapshot waits until a sibling offers a snapshot from after the last upgrade. It returns the RPC servers and the
-// trusted block for the light client of the state sync. The hash of that block is read from a single sibling, which is
-// safe because the same user operates all siblings.
+// awaitSnapshot waits until a sibling offers a snapshot from after the last upgrade, and copies the code of contracts. It returns
+// the RPC servers and the trusted block for the light client of the state sync. The hash of that block is read from a single
+// sibling, which is safe because the same user operates all siblings.
 func (d dataSupplier) awaitSnapshot(ctx context.Context, request nodeapi.ResyncRequest) (trustSource, error) {
 	archiveAdvice := remedy.New("or use an archive: %s", remedy.Resync(d.config.Name).WithParameter(operation.ParamSnapshot, "URL"))
 	var startHeight int64 // the chain's height when the wait began
@@ -168,7 +168,7 @@ func (d dataSupplier) awaitSnapshot(ctx context.Context, request nodeapi.ResyncR
 		report := d.local.querySiblings(ctx)
 		report.lastUpgradeHeight = max(report.lastUpgradeHeight, request.UpgradeHeight)
 		if source, found := trustNewestSnapshot(ctx, report); found {
-			return source, nil
+			return source, copyCodeFiles(ctx, d.config.Home, source.siblingHosts)
 		}
 		interval, known := report.shortestSnapshotInterval()
 		detail := "waiting for a synced peer to report its snapshots"
@@ -205,6 +205,11 @@ func trustNewestSnapshot(ctx context.Context, report siblingReport) (source trus
 		return source, false
 	}
 	hash, _, err := comet.New(comet.WithTimeout(requestTimeout)).BlockHash(ctx, servers[0].rpc, height)
+	for _, p := range report.siblings { // a sibling that is behind may lack the code of the snapshot's contracts
+		if p.Height > height {
+			source.siblingHosts = append(source.siblingHosts, p.name)
+		}
+	}
 	if len(servers) == 1 { // CometBFT requires two RPC servers, but accepts the same server twice
 		servers = append(servers, servers[0])
 	}

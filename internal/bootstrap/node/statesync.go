@@ -17,6 +17,7 @@ type stateSync struct {
 	requestID     string         // ID of the user's request to replace the data; empty without a request
 	settings      map[string]any // the settings of config.toml that enable the state sync
 	searchTimeout time.Duration  // limits the search for a snapshot
+	siblingHosts  []string       // the siblings that serve the code of contracts; none for a node that joins an existing chain
 	optional      *optionalSync  // set if the state sync only saves time, and the node could replay the blocks instead
 
 	// searchingSince is when the binary began its current search for a snapshot. reportedAt is when the progress was
@@ -24,15 +25,12 @@ type stateSync struct {
 	searchingSince, reportedAt time.Time
 }
 
-// checkProgress logs the progress of the state sync, and returns true once the node has a block. If it returns an
-// error, the caller must stop the chain binary, because CometBFT keeps running after a failed state sync.
-func (s *stateSync) checkProgress(current sample, logged symptoms, nodeName string) (done bool, err error) {
-	if current.status != nil && current.status.Height > 0 {
-		return true, s.volume.MarkSynced()
-	}
+// checkProgress logs the progress of an unfinished state sync. If it returns an error, the caller must stop the chain
+// binary, because CometBFT keeps running after a failed state sync.
+func (s *stateSync) checkProgress(current sample, logged symptoms, nodeName string) error {
 	if s.optional != nil {
 		if err := s.optional.checkTimeout(current.takenAt); err != nil {
-			return false, err
+			return err
 		}
 	}
 	if logged.kind == nodelog.StateSyncFailure {
@@ -40,7 +38,7 @@ func (s *stateSync) checkProgress(current sample, logged symptoms, nodeName stri
 		if s.volume.CanRollBack() {
 			advice = remedy.New("use an archive: %s", remedy.Resync(nodeName).WithParameter(operation.ParamSnapshot, "URL"))
 		}
-		return false, fault.New(fault.Transient, "%s", logged.cause).WithAdvice("%s", advice)
+		return fault.New(fault.Transient, "%s", logged.cause).WithAdvice("%s", advice)
 	}
 	detail := logged.stateSync.DescribeProgress()
 	switch {
@@ -57,7 +55,7 @@ func (s *stateSync) checkProgress(current sample, logged symptoms, nodeName stri
 		if logged.stateSync.Offered {
 			expected += " that this node can verify and restore"
 		}
-		return false, fault.New(fault.Transient, "no peer has offered %s within %s", expected, s.searchTimeout).
+		return fault.New(fault.Transient, "no peer has offered %s within %s", expected, s.searchTimeout).
 			WithAdvice("connect the node to a peer or sentry whose state-sync.snapshot-interval is above 0, or use an archive: %s",
 				remedy.Resync(nodeName).WithParameter(operation.ParamSnapshot, "URL"))
 	}
@@ -65,7 +63,7 @@ func (s *stateSync) checkProgress(current sample, logged symptoms, nodeName stri
 		s.reportedAt = current.takenAt
 		s.volume.LogStatus(nodeapi.ResyncStatus{ID: s.requestID, Phase: nodeapi.StateSyncing, Detail: detail})
 	}
-	return false, nil
+	return nil
 }
 
 // setAsideHeight returns the last block of the previous chain data, if the node has moved that data aside only because
