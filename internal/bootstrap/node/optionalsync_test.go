@@ -11,6 +11,8 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/resync"
 	chains "github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
+	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 )
 
@@ -157,6 +159,9 @@ func TestAPodTriesAnOptionalStateSyncThreeTimesAndForALimitedTime(t *testing.T) 
 	require.NoError(t, err)
 	err = sync.checkProgress(sample{takenAt: optional.startedAt.Add(3 * time.Minute)}, symptoms{}, c.Name)
 	require.EqualError(t, err, "the state sync has not finished within 2m0s")
+	searching := symptoms{stateSync: nodelog.StateSync{Searching: true}}
+	require.False(t, fault.HasCode(err, fault.Transient), "an import that is too slow")
+	require.True(t, fault.HasCode(sync.checkProgress(sample{takenAt: optional.startedAt.Add(3 * time.Minute)}, searching, c.Name), fault.Transient))
 
 	d.config.MemoryDir = t.TempDir()
 	d.replayInstead(err)

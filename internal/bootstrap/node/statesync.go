@@ -29,7 +29,10 @@ type stateSync struct {
 // binary, because CometBFT keeps running after a failed state sync.
 func (s *stateSync) checkProgress(current sample, logged symptoms, nodeName string) error {
 	if s.optional != nil {
-		if err := s.optional.checkTimeout(current.takenAt); err != nil {
+		switch err := s.optional.checkTimeout(current.takenAt); {
+		case err != nil && logged.stateSync.Searching: // the siblings may be restarting, so another attempt can succeed
+			return fault.New(fault.Transient, "%w", err)
+		case err != nil:
 			return err
 		}
 	}
