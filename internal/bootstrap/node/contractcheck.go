@@ -99,6 +99,3 @@ func (c Config) rejectSyncedData() error {
 	}
 	return nil
 }
-
-// walDir is the directory of CometBFT's consensus WAL in a node's home.
-const walDir = "data/cs.wal"

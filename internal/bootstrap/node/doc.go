@@ -16,6 +16,7 @@
 //   - Chain data is deleted only on request (see internal/bootstrap/resync). Data that is too old to
 //     catch up is moved aside, and the node state-syncs from its siblings, which are the other nodes
 //     of the same ValidatorNetwork.
+//   - A node that prunes its blocks also deletes what pruning leaves, before that fills the volume.
 //   - A state sync ends only when the node has the code of its contracts.
 //   - Keys are kept only in memory.
 //   - rollcall-node exits when the binary exits, with the binary's exit code.

@@ -45,9 +45,10 @@ type monitor struct {
 	stateSync *stateSync // the state sync in progress; nil once it has ended
 	// verification tracks whether the new chain data works, after a resync has replaced the data.
 	verification      *verification
-	failure           error     // the problem with the chain data for which run has stopped the chain binary; otherwise nil
-	haltRecorded      bool      // recordPlannedHalt has already seen the planned halt
-	siblingsQueriedAt time.Time // when checkData last asked the network's other nodes whether the data is too old
+	growth            *growthLimits // nil for a node that has joined an existing chain
+	failure           error         // the problem with the chain data for which run has stopped the chain binary; otherwise nil
+	haltRecorded      bool          // recordPlannedHalt has already seen the planned halt
+	siblingsQueriedAt time.Time     // when checkData last asked the network's other nodes whether the data is too old
 
 	// dataUnverified is true while the new data of a resync is not proven to work, so that a rollback to the previous data is still
 	// possible.
@@ -89,6 +90,9 @@ func (m *monitor) run(ctx context.Context, stop func()) {
 		}
 		m.recordPlannedHalt(logged)
 		m.failure = m.checkData(ctx, current, logged)
+		if m.failure == nil {
+			m.failure = m.checkGrowth(ctx, client, current)
+		}
 		if m.failure != nil || m.addSample(current, logged) || m.detectSignerTimeout(logged) {
 			stop()
 		}

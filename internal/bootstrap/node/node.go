@@ -81,24 +81,27 @@ type Config struct {
 // Run prepares the volume, runs the chain binary until it exits, and returns the binary's exit code. It returns an
 // error if the binary was not started, or has failed with changed settings (exit code ExitBadSettings).
 func Run(ctx context.Context, c Config, log *slog.Logger) (code int, err error) {
-	for {
-		code, err = c.runOnce(ctx, nil, log)
-		abandoned, triesAgain := errors.AsType[*abandonedSyncError](err)
-		if !triesAgain {
-			break
-		}
-		if err := c.recordFailedSync(abandoned, log); err != nil {
-			return 0, err
-		}
-	}
-	// Data that is too old to catch up is replaced only after the binary has failed on it. For example, data from before a chain
-	// upgrade is still usable if the pod has the binary from before that upgrade.
 	var outdated *outdatedDataError
-	if errors.As(err, &outdated) {
-		log.Warn("setting the chain data aside for a state sync", "reason", outdated.Error())
-		return c.runOnce(ctx, outdated, log)
+	for {
+		replacedData := outdated != nil
+		code, err = c.runOnce(ctx, outdated, log)
+		outdated = nil
+		var abandoned *abandonedSyncError
+		switch {
+		case errors.As(err, &abandoned):
+			if err := c.recordFailedSync(abandoned, log); err != nil {
+				return 0, err
+			}
+		case errors.Is(err, errVolumeFilling):
+			log.Info("restarting the chain binary", "reason", err.Error())
+		// Data that is too old to catch up is replaced only after the binary has failed on it. For example, data from before a chain
+		// upgrade is still usable if the pod has the binary from before that upgrade.
+		case !replacedData && errors.As(err, &outdated):
+			log.Warn("setting the chain data aside for a state sync", "reason", outdated.Error())
+		default:
+			return code, err
+		}
 	}
-	return code, err
 }
 
 // runOnce makes one attempt to run the node. outdated is not nil if the previous attempt has failed on outdated chain
@@ -190,7 +193,7 @@ func (c Config) runOnce(ctx context.Context, outdated *outdatedDataError, log *s
 	if err := c.checkAndClaimVolume(ctx, local, claim, minState, log); err != nil {
 		return 0, err
 	}
-	c.limitGrowth(pendingSync != nil, log)
+	growth := c.limitGrowth(pendingSync != nil, log)
 	log.Info(nodeapi.PreparedMessage, // Rollcall parses this line: see nodeapi.Prepared
 		"validator", c.Name,
 		"chain", info.id,
@@ -217,6 +220,7 @@ func (c Config) runOnce(ctx context.Context, outdated *outdatedDataError, log *s
 		usesRemoteSigner: nodeKeys.usesRemoteSigner(),
 		settings:         settings,
 		stateSync:        pendingSync,
+		growth:           growth,
 		log:              log,
 		progress:         progress{startedAt: time.Now(), previousStartupTime: settings.lastGood.StartupTime},
 		verification:     &verification{volume: volume, requestID: request.ID, stallTimeout: 2 * c.PeerTimeout},
@@ -224,14 +228,6 @@ func (c Config) runOnce(ctx context.Context, outdated *outdatedDataError, log *s
 	m.dataUnverified.Store(volume.CanRollBack())
 	m.syncing.Store(pendingSync != nil)
 	return c.runChainBinary(ctx, binary, m)
-}
-
-// limitGrowth does the maintenance of the databases for which the chain binary must be stopped. A failure is only logged,
-// because it must not keep a validator from starting.
-func (c Config) limitGrowth(stateSyncs bool, log *slog.Logger) {
-	if err := c.restartSnapshotSeries(stateSyncs); err != nil {
-		log.Warn("the node may not prune its states", "error", err)
-	}
 }
 
 // runChainBinary runs the chain binary together with the monitor. It returns the binary's exit code, or an error that

@@ -25,15 +25,14 @@ const (
 	unreachableHeight = 1 << 62
 )
 
-// restartSnapshotSeries lets the node prune its states from its next snapshot on. It does nothing for a backend other than
-// goleveldb, or for a node that has joined an existing chain, whose snapshots Rollcall has not enabled.
+// restartSnapshotSeries lets the node prune its states from its next snapshot on. It needs the backend goleveldb.
 func (c Config) restartSnapshotSeries(stateSyncs bool) (err error) {
 	interval := uint64(c.configuredSnapshotInterval())
 	backend := backendsIn(c.Home).App
 	if stateSyncs && !c.mayOverrideBackend() { // the database does not exist yet
 		backend = resync.ConfiguredBackends(filepath.Join(c.Home, "config")).App
 	}
-	if interval == 0 || backend != join.GoLevelDB || c.Join.ChainID != "" {
+	if interval == 0 || backend != join.GoLevelDB {
 		return nil
 	}
 	db, err := leveldb.OpenFile(filepath.Join(c.Home, join.AppDB), nil)

@@ -54,18 +54,16 @@ func TestWhenTheSeriesOfSnapshotsBeginsAnew(t *testing.T) {
 		stored, want  []byte
 		stateSyncs    bool
 		backend, flag string
-		joined        string
 	}{
 		"a broken series":                 {stored: encodeHeights(0, 700, 800), want: anew},
 		"a snapshot may have been lost":   {stored: encodeHeights(700), want: anew},
 		"the list of SDK 0.47":            {stored: encodeHeights(600, 700), want: encodeHeights(600, 700)},
-		"a joined node":                   {stored: encodeHeights(0, 700), want: encodeHeights(0, 700), joined: "live-1"},
 		"a replay from the genesis":       {backend: "goleveldb"},
 		"a state sync":                    {stateSyncs: true, backend: "goleveldb", want: anew},
 		"a state sync into PebbleDB":      {stateSyncs: true, backend: "pebbledb"},
 		"a flag that selects the backend": {stateSyncs: true, backend: "goleveldb", flag: "--db_backend=pebbledb"},
 	} {
-		pod := Config{Home: t.TempDir(), StartArgs: []string{c.flag}, Join: Join{ChainID: c.joined}}
+		pod := Config{Home: t.TempDir(), StartArgs: []string{c.flag}}
 		require.NoError(t, os.Mkdir(filepath.Join(pod.Home, "config"), 0o700))
 		write(t, filepath.Join(pod.Home, "config", "app.toml"), "app-db-backend = '"+c.backend+"'\nstate-sync.snapshot-interval = 100")
 		dir := filepath.Join(pod.Home, join.AppDB)
