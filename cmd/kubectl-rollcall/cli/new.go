@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -60,6 +61,7 @@ const (
 type manifestFlags struct {
 	devnet.Options
 	chain, profileFile, part string
+	accessMode               string
 	withoutArgo              bool
 }
 
@@ -72,6 +74,9 @@ func (m *manifestFlags) addFlags(cmd *cobra.Command, defaultValidators, defaultA
 	flags.StringVar(&m.Name, "name", "", "name of the network and its namespace; defaults to --namespace, or else to the chain's name")
 	flags.IntVar(&m.Validators, "validators", defaultValidators, "initial number of validators")
 	flags.IntVar(&m.Accounts, "accounts", defaultAccounts, "maximum number of validators; each gets keys and, on a new chain, funds")
+	flags.StringVar(&m.accessMode, "access-mode", "",
+		"access mode of the claims; defaults to that of an existing network, or else to ReadWriteOncePod from Kubernetes 1.32 on")
+	completeFlag(cmd, "access-mode", cobra.FixedCompletions([]string{"ReadWriteOncePod", "ReadWriteOnce"}, cobra.ShellCompDirectiveNoFileComp))
 	flags.StringVar(&m.part, "part", "", "print only one part of the manifest: network or rollcall")
 	completeFlag(cmd, "part", cobra.FixedCompletions([]string{partNetwork, partRollcall}, cobra.ShellCompDirectiveNoFileComp))
 	flags.BoolVar(&m.withoutArgo, "without-argo", false, "omit the Argo WorkflowTemplates; operations run as Jobs")
@@ -85,6 +90,9 @@ func (m *manifestFlags) addFlags(cmd *cobra.Command, defaultValidators, defaultA
 // applyDefaults fills in the values that the user has omitted, and validates the flags.
 func (m *manifestFlags) applyDefaults(caller remedy.Caller) (err error) {
 	if m.Name, err = chooseName(m.Name, caller); err != nil {
+		return err
+	}
+	if m.Claim, err = devnet.ParseClaim(m.accessMode); err != nil {
 		return err
 	}
 	if m.Profile, err = loadProfile(m.chain, m.profileFile); err != nil {
@@ -235,7 +243,7 @@ const clusterCheckTimeout = 2 * time.Second
 // checkCluster checks whether the cluster, if it is reachable, is ready for the manifest, and adapts the options to it.
 // It fails if the namespace has another network, and returns notes on missing prerequisites.
 func (o *globalOptions) checkCluster(ctx context.Context, caller remedy.Caller, m *manifestFlags) (notes []string, err error) {
-	opts, withArgo := &m.Options, !m.withoutArgo
+	opts := &m.Options
 	config, err := o.flags.ToRawKubeConfigLoader().ClientConfig()
 	if err != nil {
 		return nil, nil // the check is optional, and there is no usable kubeconfig
@@ -274,14 +282,19 @@ func (o *globalOptions) checkCluster(ctx context.Context, caller remedy.Caller, 
 			}
 		}
 	}
+	claimNotes, err := m.adaptClaim(ctx, clients)
+	if err != nil {
+		return nil, err
+	}
+	notes = append(notes, claimNotes...)
+	if !m.withoutArgo && lacksArgo(clients) {
+		notes = append(notes, "Argo Workflows is not installed. Install it first, or add --without-argo.")
+	}
+	return notes, nil
+}
+
+// lacksArgo reports whether the cluster is known not to have Argo Workflows.
+func lacksArgo(clients *kube.Clients) bool {
 	groups, err := clients.Kube.Discovery().ServerGroups()
-	if err != nil || !withArgo {
-		return notes, nil // the check for Argo is optional
-	}
-	for _, group := range groups.Groups {
-		if group.Name == "argoproj.io" {
-			return notes, nil
-		}
-	}
-	return append(notes, "Argo Workflows is not installed. Install it first, or add --without-argo."), nil
+	return err == nil && !slices.ContainsFunc(groups.Groups, func(group metav1.APIGroup) bool { return group.Name == "argoproj.io" })
 }

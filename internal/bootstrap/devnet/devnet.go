@@ -48,6 +48,7 @@ type Options struct {
 	// Accounts is the number of validators that get keys and funds. A later scale-up cannot exceed this number.
 	Accounts  int
 	BlockTime time.Duration
+	Claim     Claim
 	// FundedAccounts lists accounts that a new chain's genesis funds, as ADDRESS=COINS.
 	FundedAccounts []string
 	// StatefulSetPerValidator gives each validator a StatefulSet of its own. Otherwise one StatefulSet runs all
@@ -329,6 +330,7 @@ func (o *Options) templateValues() (map[string]any, error) {
 		"appTOML":        gasPriceSetting("0"+denom) + publicAPISettings,
 		"genesisYAML":    settings,
 		"storage":        "2Gi",
+		"accessMode":     o.accessMode(),
 		"votingPeriod":   formatSeconds(max(minVotingPeriod, minVotingBlocks*o.BlockTime)),
 	}
 	if o.Join != nil {

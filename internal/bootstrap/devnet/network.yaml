@@ -272,8 +272,8 @@ spec:
   volumeClaimTemplates:
     - metadata: {name: data, labels: {app.kubernetes.io/name: <chain>, app.kubernetes.io/component: validator, rollcall.dev/network: <name>}}
       spec:
-        # Only one pod may use a volume, even on the same Kubernetes node.
-        accessModes: [ReadWriteOncePod]
+        # With ReadWriteOncePod, only one pod may use a volume, even on the same Kubernetes node.
+        accessModes: [<accessMode>]
         resources: {requests: {storage: <storage>}}
 ---
 apiVersion: v1

@@ -10,6 +10,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
+// sharedStatefulSet is the name of the StatefulSet that runs all validators.
+const sharedStatefulSet = "validator"
+
 // statefulSetPattern is the name of a validator's own StatefulSet, with a placeholder for the validator's name.
 const statefulSetPattern = roster.NamePlaceholder + "-node"
 
@@ -24,7 +27,7 @@ func statefulSetOf(ordinal int) string {
 // when it adds a validator.
 func (o *Options) workloadNameValues() map[string]any {
 	if !o.StatefulSetPerValidator {
-		const set = "validator"
+		const set = sharedStatefulSet
 		return map[string]any{"statefulSet": set, "secret": "{pod}-keys", "workload": set, "workloads": []string{set}}
 	}
 	var names, statefulSets []string

@@ -130,6 +130,6 @@ spec:
   volumeClaimTemplates:
     - metadata: {name: data, labels: {app.kubernetes.io/name: demo-chain, app.kubernetes.io/component: validator, rollcall.dev/network: demo}}
       spec:
-        # Only one pod may use a volume, even on the same Kubernetes node.
+        # With ReadWriteOncePod, only one pod may use a volume, even on the same Kubernetes node.
         accessModes: [ReadWriteOncePod]
         resources: {requests: {storage: 2Gi}}
