@@ -61,7 +61,7 @@ const (
 type manifestFlags struct {
 	devnet.Options
 	chain, profileFile, part string
-	accessMode               string
+	storage, accessMode      string
 	withoutArgo              bool
 }
 
@@ -74,6 +74,8 @@ func (m *manifestFlags) addFlags(cmd *cobra.Command, defaultValidators, defaultA
 	flags.StringVar(&m.Name, "name", "", "name of the network and its namespace; defaults to --namespace, or else to the chain's name")
 	flags.IntVar(&m.Validators, "validators", defaultValidators, "initial number of validators")
 	flags.IntVar(&m.Accounts, "accounts", defaultAccounts, "maximum number of validators; each gets keys and, on a new chain, funds")
+	flags.StringVar(&m.storage, "storage", "",
+		"`SIZE` of each node's volume; defaults to that of an existing network, or else to room for a week of a devnet's blocks, or to 200Gi for new node")
 	flags.StringVar(&m.accessMode, "access-mode", "",
 		"access mode of the claims; defaults to that of an existing network, or else to ReadWriteOncePod from Kubernetes 1.32 on")
 	completeFlag(cmd, "access-mode", cobra.FixedCompletions([]string{"ReadWriteOncePod", "ReadWriteOnce"}, cobra.ShellCompDirectiveNoFileComp))
@@ -92,7 +94,7 @@ func (m *manifestFlags) applyDefaults(caller remedy.Caller) (err error) {
 	if m.Name, err = chooseName(m.Name, caller); err != nil {
 		return err
 	}
-	if m.Claim, err = devnet.ParseClaim(m.accessMode); err != nil {
+	if m.Claim, err = devnet.ParseClaim(m.storage, m.accessMode); err != nil {
 		return err
 	}
 	if m.Profile, err = loadProfile(m.chain, m.profileFile); err != nil {

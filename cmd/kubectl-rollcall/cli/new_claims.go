@@ -9,6 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/version"
 
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/devnet"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 )
@@ -19,6 +20,10 @@ func (m *manifestFlags) adaptClaim(ctx context.Context, clients *kube.Clients) (
 	name := m.FirstStatefulSet()
 	if set, err := clients.Kube.AppsV1().StatefulSets(m.Name).Get(ctx, name, metav1.GetOptions{}); err == nil && len(set.Spec.VolumeClaimTemplates) > 0 {
 		return nil, m.keepClaimTemplate(name, set.Spec.VolumeClaimTemplates[0].Spec)
+	}
+	claim, err := clients.Kube.CoreV1().PersistentVolumeClaims(m.Name).Get(ctx, "data-"+name+"-0", metav1.GetOptions{})
+	if err == nil && m.Claim.Size.IsZero() { // the claims have outlived their StatefulSet, and the retention must fit them
+		m.Claim.Size = *claim.Spec.Resources.Requests.Storage()
 	}
 	if m.Claim.AccessMode == "" && ignoresFSGroup(clients) {
 		m.Claim.AccessMode = corev1.ReadWriteOnce
@@ -31,11 +36,11 @@ func (m *manifestFlags) adaptClaim(ctx context.Context, clients *kube.Clients) (
 // keepClaimTemplate makes the manifest match the claim template of an existing StatefulSet, which is immutable.
 func (m *manifestFlags) keepClaimTemplate(statefulSet string, existing corev1.PersistentVolumeClaimSpec) error {
 	size, mode := *existing.Resources.Requests.Storage(), cmp.Or(existing.AccessModes...)
-	if cmp.Or(m.Claim.AccessMode, mode) != mode {
+	if !m.Claim.Size.IsZero() && !m.Claim.Size.Equal(size) || cmp.Or(m.Claim.AccessMode, mode) != mode {
 		return fault.New(fault.Config, "StatefulSet %s has claims of %s with %s, which Kubernetes cannot change", statefulSet, size.String(), mode).
-			WithAdvice("omit --access-mode, or choose another --name")
+			WithAdvice("omit --storage and --access-mode, or choose another --name")
 	}
-	m.Claim.AccessMode = mode
+	m.Claim = devnet.Claim{Size: size, AccessMode: mode}
 	return nil
 }
 

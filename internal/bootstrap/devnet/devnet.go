@@ -196,7 +196,7 @@ func (o *Options) Advice() (advice []string) {
 		advice = append(advice, fmt.Sprintf("%s: the devnet may not start, because the chain's own scripts configure more than this profile does; %s.",
 			p.Name, strings.Join(p.Notes, "; ")))
 	}
-	return advice
+	return append(advice, o.storageAdvice()...)
 }
 
 //go:embed network.yaml
@@ -327,9 +327,9 @@ func (o *Options) templateValues() (map[string]any, error) {
 		"fundedAccounts": strings.Join(o.FundedAccounts, " "),
 		"validate":       []string{o.rollcallNodePath(), "validate", "--", p.Binary},
 		"configTOML":     fmt.Sprintf("consensus.timeout_commit = %q\n", o.BlockTime) + roundTimeoutSettings + gossipSettings + noSeedsSetting,
-		"appTOML":        gasPriceSetting("0"+denom) + publicAPISettings,
+		"appTOML":        gasPriceSetting("0"+denom) + publicAPISettings + o.pruningSettings(),
 		"genesisYAML":    settings,
-		"storage":        "2Gi",
+		"storage":        o.storage().String(),
 		"accessMode":     o.accessMode(),
 		"votingPeriod":   formatSeconds(max(minVotingPeriod, minVotingBlocks*o.BlockTime)),
 	}

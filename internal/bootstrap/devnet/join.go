@@ -55,7 +55,6 @@ func (j *Join) templateValues(p profile.Profile) map[string]any {
 		"configTOML":    existingChainConfigTOML,
 		"appTOML":       gasPriceSetting(cmp.Or(p.Options["gasPrice"], "0"+denom)) + privateAPISettings,
 		"witnesses":     j.manifestRPC()[:min(len(j.RPC), maxWitnesses)],
-		"storage":       "200Gi",
 	}
 }
 

@@ -27,7 +27,7 @@ data:
   config.toml: <configTOML>
   app.toml: <appTOML>
   # A new or far outdated node restores a snapshot of the other nodes if that is faster than a replay. It then lacks
-  # the older blocks. With "replay", every node executes and keeps all blocks.
+  # the older blocks. With "replay", it executes every block, as long as its peers have them.
   sync-mode: !new fastest
   # Read once, when the genesis Job stores the genesis. A later edit needs a new genesis: see docs/guides/reset-a-chain.md.
   genesis.yaml: !new <genesisYAML>

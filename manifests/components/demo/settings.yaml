@@ -22,7 +22,8 @@ data:
     consensus.peer_query_maj23_sleep_duration = "500ms"
     p2p.flush_throttle_timeout = "10ms"
     rpc.pprof_laddr = ""
-  # The default cache may grow to hundreds of megabytes; this state is tiny.
+  # The default cache may grow to hundreds of megabytes; this state is tiny. The volumes of 1Gi hold the blocks of
+  # two days, and the states of an hour.
   app.toml: |
     minimum-gas-prices = "0stake"
     iavl-cache-size = 20000
@@ -30,8 +31,12 @@ data:
     api.address = "tcp://0.0.0.0:1317"
     grpc.address = "0.0.0.0:9090"
     grpc-web.enable = false
+    min-retain-blocks = 172800
+    pruning = "custom"
+    pruning-keep-recent = "3600"
+    pruning-interval = "10"
   # A new or far outdated node restores a snapshot of the other nodes if that is faster than a replay. It then lacks
-  # the older blocks. With "replay", every node executes and keeps all blocks.
+  # the older blocks. With "replay", it executes every block, as long as its peers have them.
   sync-mode: fastest
   # Read once, when the genesis Job stores the genesis. A validator may miss half of 120 blocks, so a pod has a
   # minute to restart.

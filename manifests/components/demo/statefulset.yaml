@@ -132,4 +132,4 @@ spec:
       spec:
         # With ReadWriteOncePod, only one pod may use a volume, even on the same Kubernetes node.
         accessModes: [ReadWriteOncePod]
-        resources: {requests: {storage: 2Gi}}
+        resources: {requests: {storage: 20Gi}}
