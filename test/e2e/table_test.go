@@ -139,6 +139,7 @@ func recoveryScenarios() []scenario.Group {
 
 		recovery(divergedOptions, row("diverged-node", gate, "recovery resync unjail", resyncDivergedNode)),
 		recovery(options{name: "truncated", jailAfter: 270}, row("killed-resync", extended, "recovery resync", killedResync)),
+		recovery(options{name: "history"}, row("history-through-service", extended, "recovery resync devnet", historyThroughService)),
 		recovery(options{name: "claim"}, row("deleted-claim", extended, "recovery resync", resyncDeletedClaim)),
 		recovery(options{name: "full", smallVolumes: []int{3}}, row("full-volume", extended, "recovery resync", resyncFullVolume)),
 		recovery(options{name: "archives", smallVolumes: []int{3}}, row("bad-archives", extended, "recovery resync", refuseBadArchives)),
