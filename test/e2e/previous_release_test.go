@@ -85,13 +85,12 @@ func continuePreviousRelease(t *testing.T, n *network) {
 	n.requireOnlyRestarted(t, pods, 4)
 	require.Equal(t, rollcallImage, imageOfStep(t, n), "the image of the roll")
 
-	install(rollcallRelease{thisRelease.plugin, rollcallImage, previousNodeImage})
+	install(thisRelease) // the API server rejects a changed claim template
 	n.rollcall(t, "rbac", "--apply")
-	n.rollcall(t, "doctor")
 	n.rollcall(t, "restore", backup, "--dry-run")
-
-	install(thisRelease)
 	n.rollcall(t, "roll")
+	n.reconcile(t)
+	n.rollcall(t, "doctor")
 	for _, p := range n.listPods(t, validatorSelector) {
 		require.Equal(t, thisRelease.nodeImage, p.Spec.InitContainers[0].Image, "the image of rollcall-node in pod %s", p.Name)
 	}
