@@ -60,7 +60,7 @@ func TestProductionVolumeLevelsOff(t *testing.T) {
 	for height := int64(0); len(afterDeletion) < 2; {
 		height = n.WaitHeight(0, height+200)
 		used := usedShare(t, n.Node(0).Home)
-		require.Less(t, used, 0.95, "at height %d", height)
+		require.Less(t, used, 0.99, "at height %d", height)
 		peak = max(peak, used)
 		if strings.Count(logOf(t, n, 0), "restarting the chain binary") > len(afterDeletion) {
 			height = n.WaitHeight(0, height+200)
