@@ -658,6 +658,11 @@ type ValidatorNetworkStatus struct {
 	// +listType=atomic
 	// +optional
 	Roster []RosterEntry `json:"roster,omitempty"`
+	// Workloads lists the StatefulSets and Deployments that the admission policy protects.
+	// +kubebuilder:validation:MaxItems=2256
+	// +listType=atomic
+	// +optional
+	Workloads []WorkloadStatus `json:"workloads,omitempty"`
 	// Followers has the state of the entries of spec.workload.followers.
 	// +kubebuilder:validation:MaxItems=256
 	// +listType=atomic

@@ -76,7 +76,7 @@ const (
 	ReasonFollowerDown          = "FollowerDown"          // a non-validator node does not follow the chain, or its key is in the consensus set
 	ReasonMixedRevisions        = "MixedRevisions"        // a recreated pod would get an older StatefulSet revision
 	ReasonStrategyOverridden    = "StrategyOverridden"    // a StatefulSet still has the OnDelete strategy that Rollcall set temporarily
-	ReasonRolloutUnpaused       = "RolloutUnpaused"       // Kubernetes would deploy a changed template itself, despite spec.drift.templates
+	ReasonRolloutUnpaused       = "RolloutUnpaused"       // Kubernetes would deploy a changed template itself
 	ReasonClusterChanged        = "ClusterChanged"        // the spec and the status name different clusters for a validator
 	ReasonOrderChanged          = "OrderChanged"          // an edit of spec.retired or spec.workload.names contradicts status.members
 	ReasonOrderContradictsChain = "OrderContradictsChain" // the order of the validators in the spec does not match those that are staked

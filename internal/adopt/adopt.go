@@ -47,9 +47,8 @@ type Options struct {
 	NoFollowers bool
 	// Followers names chain nodes that become followers even if they run another image or have a former validator's key.
 	Followers []string
-	// PauseRollouts is true if the caller will call Proposal.PauseRollouts. The proposal then omits the warning about rollouts that are not
-	// paused.
-	PauseRollouts bool
+	// AutomaticRollouts lets Kubernetes deploy changed pod templates. By default, the adoption pauses the rollouts.
+	AutomaticRollouts bool
 	// HasOutdatedCRDs is true if the installed CRDs are too old to describe followers, Deployments, and pods that a Kubernetes operator owns.
 	HasOutdatedCRDs bool
 	// ClustersWithoutCRDs lists the clusters in which the CRDs are not installed. A proposal for them cannot be applied.
@@ -134,12 +133,12 @@ type adoption struct {
 	edits       []string // describes the changes to the network, other than new validators
 	otherChains []*node  // nodes that are left out because they run another chain
 
-	workloads        *workload.NodeStates // the pods and workloads of the proposed network
-	checker          restartcheck.Checker
-	needsInspection  bool          // some pod does not show where its node keeps the data
-	recoveryHazards  hazard.Report // what would hinder an upgrade or a recovery
-	totalPower       int64
-	unpausedOrdinals []int // one node's ordinal for each StatefulSet whose rollout is not paused yet, but can be
+	workloads       *workload.NodeStates // the pods and workloads of the proposed network
+	checker         restartcheck.Checker
+	needsInspection bool          // some pod does not show where its node keeps the data
+	recoveryHazards hazard.Report // what would hinder an upgrade or a recovery
+	totalPower      int64
+	protections
 }
 
 // Propose examines the namespace and returns the changes that adopting its chain nodes would make.
@@ -160,6 +159,7 @@ func Propose(ctx context.Context, clients *kube.Clients, options Options) (*Prop
 		a.checkFutureSpares,
 		a.checkOperatorKeys,
 		a.listWorkloads,
+		a.planProtections,
 		a.findHazards,
 		a.predictOperations,
 	)
@@ -178,6 +178,7 @@ func (a *adoption) writeSpec(ctx context.Context) error {
 		a.writeExtraNodes,
 		a.writeFollowers,
 		a.replaceSelectors,
+		a.allowAutomaticRollouts,
 	)
 }
 

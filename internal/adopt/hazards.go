@@ -11,7 +11,6 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
 	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -38,7 +37,6 @@ func (a *adoption) findHazards(ctx context.Context) error {
 	if a.outdatedReason != "" {
 		a.warn(a.outdatedReason+", so nodes without a stake are left out, and only StatefulSets can be restarted", upgradeRollcallAdvice())
 	}
-	a.checkRollouts()
 	a.checkFollowers()
 	for _, chainNode := range a.validatorNodes() {
 		if chainNode.isFuturePod {
@@ -136,11 +134,6 @@ func (a *adoption) checkVolumeClaims(ctx context.Context, chainNode *node) error
 func (a *adoption) checkSharedSet() {
 	if a.sharedSet == nil {
 		return
-	}
-	if release := a.sharedSet.Annotations[releaseAnnotation]; release != "" && fieldmanager.GitOpsTool(a.sharedSet) == "" {
-		a.warn(fmt.Sprintf("Rollcall scales StatefulSet %s, and an upgrade of release %s may reset its replicas and stop validators",
-			a.sharedSet.Name, release),
-			remedy.Text("after each change of the count, put the same number of replicas into the release's values (docs/guides/manifests.md)"))
 	}
 	for _, chainNode := range a.nodes {
 		switch {

@@ -111,17 +111,13 @@ func TestAReplacedSelectorKeepsTheURLAndTheSecrets(t *testing.T) {
 	require.False(t, ok)
 }
 
-func TestOnlyPauseChangesAStatefulSet(t *testing.T) {
+func TestAnAdoptionPausesRollouts(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
 	s.set("val", 1, func(set *appsv1.StatefulSet) { set.Annotations = map[string]string{workload.TokenAnnotation: "7"} })
 	s.set("sentry", 2)
 	s.set("owned", 1, func(set *appsv1.StatefulSet) { set.OwnerReferences = ownedBy("example.test/v1", "ChainNode", "a") })
-	s.adopt(Options{})
-	p := s.adopt(Options{})
-	require.Regexp(t, "StatefulSets val, sentry restarts.*--pause-rollouts", hazardsOf(p))
-
-	require.NoError(t, p.PauseRollouts(t.Context()))
+	require.Contains(t, s.adopt(Options{}).Changes(), "pause the rollouts of val, sentry, so that only roll deploys a new pod template")
 	for name, token := range map[string]string{"val": "7", "sentry": "0", "owned": ""} {
 		set, err := s.api.AppsV1().StatefulSets("ns").Get(t.Context(), name, metav1.GetOptions{})
 		require.NoError(t, err)
@@ -129,5 +125,19 @@ func TestOnlyPauseChangesAStatefulSet(t *testing.T) {
 		require.Equal(t, name == "owned", restarts, name)
 		require.Equal(t, token, set.Annotations[workload.TokenAnnotation], name)
 	}
-	require.Empty(t, s.adopt(Options{}).DescribeRolloutPause())
+	require.Empty(t, s.adopt(Options{}).Changes())
+}
+
+func TestAutomaticRolloutsAreRecordedAndKept(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	s.set("val", 1)
+	require.Contains(t, s.adopt(Options{AutomaticRollouts: true}).Changes(), "let Kubernetes deploy changed pod templates, without a quorum check")
+	again := s.adopt(Options{})
+	require.Empty(t, again.Changes())
+	require.False(t, again.Network.PausesRollouts())
+	set, err := s.api.AppsV1().StatefulSets("ns").Get(t.Context(), "val", metav1.GetOptions{})
+	require.NoError(t, err)
+	_, restarts := hazard.FindUnpausedRollout(set)
+	require.True(t, restarts)
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -55,35 +56,35 @@ type Proposal struct {
 	// Network is the ValidatorNetwork after the adoption.
 	Network *v1alpha1.ValidatorNetwork
 
-	clients          *kube.Clients
-	existing         *v1alpha1.ValidatorNetwork // nil if the network is new
-	clusters         []string
-	storedByCluster  map[string]*v1alpha1.ValidatorNetwork // each cluster's copy of the existing network
-	grant            rbac.Grant                            // the network's Role and RoleBinding
-	inspectionGrant  *rbac.Grant                           // nil if every pod shows where its node keeps the data
-	services         []*corev1.Service
-	earlierServices  []*corev1.Service // created by an earlier adoption
-	secrets          []*corev1.Secret
-	edits            []string // descriptions of the changes to the network, other than new validators
-	unpausedOrdinals []int    // one chain node's ordinal for each StatefulSet whose rollout is not paused yet, but can be
+	clients         *kube.Clients
+	existing        *v1alpha1.ValidatorNetwork // nil if the network is new
+	clusters        []string
+	storedByCluster map[string]*v1alpha1.ValidatorNetwork // each cluster's copy of the existing network
+	grant           rbac.Grant                            // the network's Role and RoleBinding
+	inspectionGrant *rbac.Grant                           // nil if every pod shows where its node keeps the data
+	services        []*corev1.Service
+	earlierServices []*corev1.Service // created by an earlier adoption
+	secrets         []*corev1.Secret
+	edits           []string // descriptions of the changes to the network, other than new validators
+	protections
 }
 
 func (a *adoption) proposal() *Proposal {
 	layout := a.layout()
 	p := &Proposal{
-		Hazards:          a.hazards,
-		OtherChains:      map[string][]string{},
-		Network:          a.network,
-		clients:          a.clients,
-		existing:         a.existing,
-		clusters:         a.clusters(),
-		storedByCluster:  map[string]*v1alpha1.ValidatorNetwork{"": a.existing},
-		grant:            rbac.NetworkGrant(a.network, layout),
-		services:         a.newServices,
-		earlierServices:  a.earlierServices(),
-		secrets:          a.newSecrets,
-		edits:            a.edits,
-		unpausedOrdinals: a.unpausedOrdinals,
+		Hazards:         a.hazards,
+		OtherChains:     map[string][]string{},
+		Network:         a.network,
+		clients:         a.clients,
+		existing:        a.existing,
+		clusters:        a.clusters(),
+		storedByCluster: map[string]*v1alpha1.ValidatorNetwork{"": a.existing},
+		grant:           rbac.NetworkGrant(a.network, layout),
+		services:        a.newServices,
+		earlierServices: a.earlierServices(),
+		secrets:         a.newSecrets,
+		edits:           a.edits,
+		protections:     a.protections,
 	}
 	if a.needsInspection {
 		p.inspectionGrant = new(rbac.InspectionGrant(a.network, layout))
@@ -128,8 +129,10 @@ func (a *adoption) proposal() *Proposal {
 }
 
 // Changes describes what Apply does, one line for each object. It is empty if the network already
-// describes every node.
-func (p *Proposal) Changes() (lines []string) {
+// describes and protects every node.
+func (p *Proposal) Changes() []string { return append(p.describeObjects(), p.describeProtections()...) }
+
+func (p *Proposal) describeObjects() (lines []string) {
 	for _, s := range p.secrets {
 		lines = append(lines, "create Secret "+s.Name+kube.ClusterSuffix(clusterOf(s))+", with the operator key")
 	}
@@ -164,7 +167,8 @@ func (p *Proposal) changesNetwork() bool {
 }
 
 func (p *Proposal) needsWrite(cluster string) bool {
-	return p.storedByCluster[cluster] == nil || !apiequality.Semantic.DeepEqual(p.existing.Spec, p.Network.Spec)
+	return p.storedByCluster[cluster] == nil || !apiequality.Semantic.DeepEqual(p.existing.Spec, p.Network.Spec) ||
+		!maps.Equal(rolloutAnnotations(p.existing), rolloutAnnotations(p.Network))
 }
 
 // Manifests returns all objects of the network for a Git repository. They include neither Secrets
@@ -190,7 +194,7 @@ func (p *Proposal) Manifests() (all []*unstructured.Unstructured, err error) {
 func (p *Proposal) networkManifest() *v1alpha1.ValidatorNetwork {
 	n := &v1alpha1.ValidatorNetwork{
 		TypeMeta:   metav1.TypeMeta{APIVersion: v1alpha1.GroupVersion.String(), Kind: "ValidatorNetwork"},
-		ObjectMeta: metav1.ObjectMeta{Name: p.Network.Name, Namespace: p.Network.Namespace},
+		ObjectMeta: metav1.ObjectMeta{Name: p.Network.Name, Namespace: p.Network.Namespace, Annotations: rolloutAnnotations(p.Network)},
 		Spec:       *p.Network.Spec.DeepCopy(),
 	}
 	// Rollcall's operations write these two fields (the desired validator count and the lock's fencing token), so Git must not set them.
@@ -221,14 +225,17 @@ func toManifest(object runtime.Object) (*unstructured.Unstructured, error) {
 // DryRun asks the API server whether it would accept every change, and changes nothing.
 func (p *Proposal) DryRun(ctx context.Context) error { return p.write(ctx, []string{metav1.DryRunAll}) }
 
-// Apply makes the changes. The ValidatorNetwork is written last, because Rollcall starts to reconcile it immediately. If Apply fails, calling
+// Apply makes the changes. The ValidatorNetwork is written after the objects that it needs, because Rollcall starts to reconcile it immediately. If Apply fails, calling
 // Propose again returns the remaining changes.
 func (p *Proposal) Apply(ctx context.Context) error {
 	err := p.write(ctx, nil)
 	if err == nil && p.Network.Spec.Clusters != nil { // sync the clusters' copies, so that a later edit of one copy is recognized as newer
 		_, err = multiClusterStore(p.clients, p.Network.Name).Sync(ctx)
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return p.applyProtections(ctx)
 }
 
 func (p *Proposal) write(ctx context.Context, dryRun []string) error {
@@ -326,7 +333,7 @@ func (p *Proposal) patchNetwork(
 		return err
 	}
 	after, err := json.Marshal(v1alpha1.ValidatorNetwork{
-		ObjectMeta: metav1.ObjectMeta{ResourceVersion: current.GetResourceVersion()},
+		ObjectMeta: metav1.ObjectMeta{ResourceVersion: current.GetResourceVersion(), Annotations: rolloutAnnotations(p.Network)},
 		Spec:       p.Network.Spec,
 	})
 	if err != nil {

@@ -8,7 +8,9 @@ import (
 	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -33,12 +35,9 @@ func (a *adoption) checkRollouts() {
 		case !isHazard, layout.IsWatchOnly(ordinal) && chainNode.role == Follower: // no risk, or a non-validator node that Rollcall only observes
 		case layout.IsWatchOnly(ordinal) || !hazard.CanPauseRollout(chainNode.statefulSet):
 			a.warn(finding.Message, finding.Advice)
-		default:
+		case a.network.PausesRollouts():
 			a.unpausedOrdinals = append(a.unpausedOrdinals, ordinal)
 		}
-	}
-	if len(a.unpausedOrdinals) > 0 && !a.PauseRollouts {
-		a.warn(hazard.DescribeUnpausedRollout(statefulSetNames(layout, a.unpausedOrdinals)), remedy.Text("add --pause-rollouts"))
 	}
 }
 
@@ -49,22 +48,21 @@ func statefulSetNames(layout roster.Layout, ordinals []int) (names []string) {
 	return names
 }
 
-// DescribeRolloutPause describes what PauseRollouts would do. It returns "" if there is nothing to pause.
-func (p *Proposal) DescribeRolloutPause() string {
-	if len(p.unpausedOrdinals) == 0 {
-		return ""
-	}
+func (p *Proposal) describeRolloutPause() string {
 	sets := strings.Join(statefulSetNames(roster.LayoutOf(p.Network), p.unpausedOrdinals), ", ")
 	return fmt.Sprintf("pause the rollouts of %s, so that only roll deploys a new pod template", sets)
 }
 
-// PauseRollouts pauses the rollouts of the network's StatefulSets, and restarts no pod.
+// pauseRollouts pauses the rollouts of the network's StatefulSets, and restarts no pod.
 //
 // It does not acquire the network's lock, which operations hold while they change workloads. That is safe for two reasons. First, each
 // write keeps the StatefulSet's fencing token, the number that makes the writes of a former lock holder fail.
 // Second, each write checks that the lock is free after reading the StatefulSet, and fails if the StatefulSet has changed since that
 // read.
-func (p *Proposal) PauseRollouts(ctx context.Context) error {
+func (p *Proposal) pauseRollouts(ctx context.Context) error {
+	if len(p.unpausedOrdinals) == 0 {
+		return nil
+	}
 	layout := roster.LayoutOf(p.Network)
 	fencingRecords, err := workload.FencingRecords(ctx, p.clients, layout)
 	if err != nil {
@@ -100,4 +98,20 @@ func (p *Proposal) requireFreeLock(ctx context.Context) (err error) {
 			WithAdvice("wait with %s, and %s", remedy.AwaitLock().ForNetwork(p.Network.Namespace, p.Network.Name), remedy.RunCommandAgain)
 	}
 	return err
+}
+
+func (a *adoption) allowAutomaticRollouts(context.Context) error {
+	if a.AutomaticRollouts && a.network.Annotations[v1alpha1.AutomaticRolloutsAnnotation] != "true" {
+		metav1.SetMetaDataAnnotation(&a.network.ObjectMeta, v1alpha1.AutomaticRolloutsAnnotation, "true")
+		a.edits = append(a.edits, "let Kubernetes deploy changed pod templates, without a quorum check")
+	}
+	return nil
+}
+
+// rolloutAnnotations returns the only annotation of a network that an adoption writes.
+func rolloutAnnotations(n *v1alpha1.ValidatorNetwork) map[string]string {
+	if value, isSet := n.Annotations[v1alpha1.AutomaticRolloutsAnnotation]; isSet {
+		return map[string]string{v1alpha1.AutomaticRolloutsAnnotation: value}
+	}
+	return nil
 }

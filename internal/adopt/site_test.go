@@ -127,7 +127,7 @@ func (s *site) try(o Options) (*Proposal, error) {
 	if a.network == nil {
 		a.network = newNetwork("ns", "net", "net")
 	}
-	if err := runStages(ctx, a.assignRoles, a.writeSpec, a.listWorkloads, a.findHazards, a.predictOperations); err != nil {
+	if err := runStages(ctx, a.assignRoles, a.writeSpec, a.listWorkloads, a.planProtections, a.findHazards, a.predictOperations); err != nil {
 		return nil, err
 	}
 	return a.proposal(), nil

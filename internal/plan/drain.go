@@ -5,12 +5,14 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
 	"github.com/rollcall-dev/rollcall/internal/kube/pdb"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
@@ -53,12 +55,49 @@ func allowedEvictions(budget pdb.Budget, validators int) int {
 //
 // The parameter latest has the pods as they were last read, which can be later than observed. The returned text
 // contains nothing that changes from block to block, because the caller updates the budget whenever the text changes.
+//
+// Waiting must not block a cluster upgrade forever. So while all validators sign, a single eviction is allowed if the
+// chain could never spare that validator, and after connectivityPatience if it would disconnect the others.
 func DrainBlocker(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, latest *workload.NodeStates, open ...pdb.Budget) string {
+	reason := evictionRisk(vnet, observed, latest, open...)
+	if reason == "" || len(open) != 1 {
+		return reason
+	}
+	members, pods := coveredMembers(open[0], observed, latest)
+	_, unavailability := unavailableNodes(vnet, observed, latest)
+	if allowed := allowedEvictions(open[0], len(pods)); min(allowed, len(pods)) != 1 || unavailability != "" ||
+		cmp.Or(globalDrainBlocker(vnet, observed, latest), keyChangeBlocker(vnet, observed, members), revisionChangeBlocker(observed, latest, members)) != "" {
+		return reason
+	}
+	var strongest int64
+	if len(members) > 0 {
+		strongest = members[0].Power()
+	}
+	allSigning := quorum.Power{Total: observed.Power.Total, Live: observed.Power.Total}
+	if !allSigning.KeepsQuorumIfStopped(strongest) || observed.Power.KeepsQuorumIfStopped(strongest) && open[0].ClosedFor >= connectivityPatience {
+		return ""
+	}
+	return reason
+}
+
+// connectivityPatience is how long an eviction waits for the nodes to find other peers.
+const connectivityPatience = 10 * time.Minute
+
+// evictionRisk returns why the evictions under the open budgets could halt the chain or harm a validator; empty if they cannot.
+func evictionRisk(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, latest *workload.NodeStates, open ...pdb.Budget) string {
 	if reason := globalDrainBlocker(vnet, observed, latest); reason != "" {
 		return reason
 	}
 	var lostPower int64
 	var evictionCandidates [][]census.Validator
+	// A validator with a local volume stays down until its drain has ended, so that drain must be able to evict followers.
+	unavailable, unavailability := unavailableNodes(vnet, observed, latest)
+	if unavailability != "" && !coverOnlyFollowers(open, observed, latest) {
+		return unavailability
+	}
+	for _, node := range unavailable {
+		evictionCandidates = append(evictionCandidates, []census.Validator{node})
+	}
 	for _, budget := range open {
 		members, pods := coveredMembers(budget, observed, latest)
 		if reason := cmp.Or(keyChangeBlocker(vnet, observed, members), revisionChangeBlocker(observed, latest, members)); reason != "" {
@@ -94,10 +133,10 @@ func ToleratesSurplusEvictions(vnet *v1alpha1.ValidatorNetwork, observed *census
 	for cluster, pods := range observed.NodeStates.Layout.GroupByCluster(surplus) {
 		open = append(open, pdb.Budget{Cluster: cluster, Selector: labels.Everything(), MaxUnavailable: new(intstr.FromInt(len(pods)))})
 	}
-	return DrainBlocker(vnet, observed, observed.NodeStates, open...) == ""
+	return evictionRisk(vnet, observed, observed.NodeStates, open...) == ""
 }
 
-// globalDrainBlocker returns why no validator may be evicted at all.
+// globalDrainBlocker returns why no pod may be evicted at all.
 func globalDrainBlocker(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, latest *workload.NodeStates) string {
 	if observed.IsHalted() {
 		return "the chain is halted"
@@ -114,18 +153,33 @@ func globalDrainBlocker(vnet *v1alpha1.ValidatorNetwork, observed *census.Census
 			return fmt.Sprintf("%s has a transaction in flight, which may change the consensus set", observed.DisplayName(int(entry.Ordinal)))
 		}
 	}
+	return ""
+}
+
+// unavailableNodes returns the validators' nodes on which the chain cannot rely, and describes the first.
+func unavailableNodes(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, latest *workload.NodeStates) (nodes []census.Validator, first string) {
 	requiredBlocks := census.RequiredSignedBlocks(vnet)
 	for _, node := range observed.AllNodes() {
 		node.Pod = latest.ByOrdinal[node.Ordinal].Pod
-		if observed.IsDownButCovered(node) {
-			return fmt.Sprintf("%s is not ready and synced, so its signer has fewer nodes", observed.DisplayName(node.Ordinal))
+		switch name := observed.DisplayName(node.Ordinal); {
+		case observed.IsDownButCovered(node):
+			first = cmp.Or(first, name+" is not ready and synced, so its signer has fewer nodes")
+		case node.SetEntry != nil &&
+			(!IsAvailable(observed, node) || !observed.HasSignedSinceStart(node.Identity.Address, workload.StartedAt(node.Pod), requiredBlocks)):
+			first = cmp.Or(first, name+" has not signed "+CountNoun(requiredBlocks, "block")+" since its pod started")
+		default:
+			continue
 		}
-		if node.SetEntry != nil &&
-			(!IsAvailable(observed, node) || !observed.HasSignedSinceStart(node.Identity.Address, workload.StartedAt(node.Pod), requiredBlocks)) {
-			return fmt.Sprintf("%s has not signed %s since its pod started", observed.DisplayName(node.Ordinal), CountNoun(requiredBlocks, "block"))
-		}
+		nodes = append(nodes, node)
 	}
-	return ""
+	return nodes, first
+}
+
+func coverOnlyFollowers(budgets []pdb.Budget, observed *census.Census, latest *workload.NodeStates) bool {
+	return len(budgets) > 0 && !slices.ContainsFunc(budgets, func(budget pdb.Budget) bool {
+		_, pods := coveredMembers(budget, observed, latest)
+		return len(pods) == 0 || slices.ContainsFunc(pods, func(node census.Validator) bool { return !roster.IsFollower(node.Ordinal) })
+	})
 }
 
 // coveredMembers returns the chain nodes whose pods a budget selects. pods has all of them. members has those in the

@@ -13,6 +13,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/census/mesh"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/kube/pdb"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -89,15 +90,19 @@ func TestWhoMayBeDrained(t *testing.T) {
 		inFlight   bool
 		want       string
 	}{
-		"one of four":                                   {facts: running(4).ready()},
-		"none of three":                                 {facts: running(3).ready(), want: "the chain would halt without validator-0"},
+		"one of four": {facts: running(4).ready()},
+		"one of three, which can never be spared":       {facts: running(3).ready()},
+		"no second of three":                            {facts: running(3).ready().restarted(1, 4), want: "validator-1 has not signed 5 blocks since its pod started"},
+		"no two of three under one budget":              {facts: running(3).ready(), open: unavailable("2"), want: "the chain would halt without validator-0"},
+		"no two of three under two budgets":             {facts: running(3).ready(), open: budgetsFor("0", "1"), want: "the chain would halt without validator-0"},
 		"nobody while another one is silent":            {facts: running(7).ready().silent(2), want: "validator-2 has not signed 5 blocks since its pod started"},
 		"nobody while another one goes":                 {facts: running(7).ready().ending(6), want: "validator-6 has not signed 5 blocks since its pod started"},
 		"nobody until the last one has signed enough":   {facts: running(7).ready().restarted(1, 4), want: "validator-1 has not signed 5 blocks since its pod started"},
 		"the next one when the last one signs again":    {facts: running(7).ready().restarted(1, 5)},
 		"one that isn't in the set can go without harm": {facts: running(4).add(4, chain.Unstaked).ready().ending(4)},
-		"one budget for weak ones and a strong one":     {facts: unequal(), want: "the chain would halt without validator-4"},
-		"the strong one has a budget of its own":        {facts: unequal(), open: budgetsFor("4"), want: "the chain would halt without validator-4"},
+		"one budget for weak ones and a strong one":     {facts: unequal()},
+		"the strong one has a budget of its own":        {facts: unequal(), open: budgetsFor("4")},
+		"the strong one beside a weak one":              {facts: unequal(), open: budgetsFor("4", "0"), want: "the chain would halt without validator-4"},
 		"a weak one has a budget of its own":            {facts: unequal(), open: budgetsFor("0")},
 		"a budget without validators of the set":        {facts: running(3).add(3, chain.Unstaked).ready(), open: budgetsFor("3")},
 		"two budgets of four":                           {facts: running(4).ready(), open: budgetsFor("0", "1"), want: together},
@@ -161,4 +166,54 @@ func TestNoDrainWhileASharedSignerLacksANode(t *testing.T) {
 		require.Equal(t, c.want == "", why == "", "%s: %s", name, why)
 		require.Contains(t, why, c.want, name)
 	}
+}
+
+// behindSentries has four validators, and the followers a and b. Each validator has the followers of its entry as peers.
+func behindSentries(peers ...string) (*v1alpha1.ValidatorNetwork, facts) {
+	n, f := network(), running(4).ready()
+	n.Spec.Workload.Followers = []v1alpha1.FollowerSpec{{Name: "a", StatefulSet: "a"}, {Name: "b", StatefulSet: "b"}}
+	f.NodeStates.Layout, f.Mesh = roster.LayoutOf(n), mesh.Mesh{}
+	for _, ordinal := range f.NodeStates.Layout.Followers() {
+		name := f.NodeStates.Layout.Name(ordinal)
+		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{"validator": name}}}
+		f.AuxiliaryNodes = append(f.AuxiliaryNodes, census.Validator{Ordinal: ordinal, Pod: pod})
+		f.NodeStates.ByOrdinal[ordinal] = workload.NodeState{Pod: pod}
+		f.Mesh[ordinal] = mesh.Node{PeerConnections: chain.PeerConnections{ID: name}}
+	}
+	for ordinal, followers := range peers {
+		connections := chain.PeerConnections{ID: address(ordinal)}
+		for _, name := range followers {
+			connections.Peers = append(connections.Peers, chain.Peer{ID: string(name)})
+			followerOrdinal, _ := f.NodeStates.Layout.Ordinal(string(name))
+			follower := f.Mesh[followerOrdinal]
+			follower.Peers = append(follower.Peers, chain.Peer{ID: connections.ID})
+			f.Mesh[followerOrdinal] = follower
+		}
+		f.Mesh[ordinal] = mesh.Node{PeerConnections: connections}
+	}
+	return n, f
+}
+
+func TestASentryCanFollowItsDrainedValidator(t *testing.T) {
+	t.Parallel()
+	n, f := behindSentries("ab", "ab", "ab", "ab")
+	f.ending(0)
+	require.Empty(t, plan.DrainBlocker(n, f.Census, f.NodeStates, budgetsFor("a")...))
+	require.Contains(t, plan.DrainBlocker(n, f.Census, f.NodeStates, budgetsFor("a", "1")...), "validator-0 has not signed")
+
+	n, f = behindSentries("ab", "a", "ab", "ab")
+	require.Empty(t, plan.DrainBlocker(n, f.Census, f.NodeStates, budgetsFor("a")...))
+	f.ending(0)
+	require.Contains(t, plan.DrainBlocker(n, f.Census, f.NodeStates, budgetsFor("a")...), "no quorum would be connected")
+}
+
+func TestTheOnlySentryIsDrainedAfterAWait(t *testing.T) {
+	t.Parallel()
+	n, f := behindSentries("a", "a", "a", "a")
+	budget := budgetsFor("a")[0]
+	budget.ClosedFor = 9 * time.Minute
+	require.Contains(t, plan.DrainBlocker(n, f.Census, f.NodeStates, budget), "no quorum would be connected")
+	budget.ClosedFor = 10 * time.Minute
+	require.Empty(t, plan.DrainBlocker(n, f.Census, f.NodeStates, budget))
+	require.NotEmpty(t, plan.DrainBlocker(n, f.ending(0).Census, f.NodeStates, budget))
 }

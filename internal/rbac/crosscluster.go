@@ -33,7 +33,7 @@ func CrossClusterGrant(namespace string) (Grant, error) {
 func CrossClusterRules() []rbacv1.PolicyRule {
 	return []rbacv1.PolicyRule{
 		ruleForAllObjects("", "pods/proxy", "get", "create"),
-		ruleForAllObjects("policy", "poddisruptionbudgets", "get", "patch"),
+		ruleForAllObjects("policy", "poddisruptionbudgets", "get", "list", "create", "patch", "delete"),
 		ruleForAllObjects("batch", "jobs", "create", "delete"),
 	}
 }

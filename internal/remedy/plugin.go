@@ -145,7 +145,7 @@ func AdoptDryRun() Command { return plugin("adopt", "--dry-run") }
 
 // PauseRollouts configures a network's StatefulSets so that a new pod template restarts no pod. It uses the command
 // adopt, with a flag that keeps it from also adopting non-validator nodes.
-func PauseRollouts() Command { return plugin("adopt", "--pause-rollouts", "--no-followers") }
+func PauseRollouts() Command { return plugin("adopt", "--no-followers") }
 
 // AdoptSpare adopts a chain node that is not a validator yet, but can be staked later.
 func AdoptSpare(name string) Command { return plugin("adopt", "--spare", name) }

@@ -41,11 +41,11 @@ priorityClassName: ""
 cronjob:
   enabled: true
   schedule: "*/5 * * * *"
-# Detects drift within seconds, and serves the metrics and the board.
+# Detects drift within seconds, guards drains, and serves the metrics and the board.
 watcher:
   enabled: true
-  # 0 means one replica, or two with drainGuard.
-  replicas: 0
+  # A standby replica guards the drain of the leader's Kubernetes node.
+  replicas: 2
   resources:
     requests: {cpu: 10m, memory: 32Mi}
     limits: {memory: 128Mi}
@@ -57,16 +57,12 @@ backup:
   claim: ""
   # The age public keys for which the scheduled backup encrypts the validators' keys.
   recipients: []
-# Closes the PodDisruptionBudgets while the chain cannot spare a validator. Requires cronjob and watcher.
-drainGuard:
-  enabled: false
-  budgets: [validator]
 # ConfigMaps with alert rules, a Grafana dashboard and a kube-state-metrics configuration.
 monitoring:
   enabled: false
-# A PodMonitor for the watcher and a PrometheusRule. Requires watcher.
+# A PodMonitor for the watcher and a PrometheusRule. Requires watcher. auto detects the Prometheus Operator.
 prometheusOperator:
-  enabled: false
+  enabled: auto
   # The labels by which your Prometheus selects both, such as {release: kube-prometheus-stack}.
   labels: {}
 # Permission to create StatefulSets, for a network with spec.workload.template.
@@ -87,16 +83,7 @@ userRoles:
 openshift:
   enabled: false
 
-# These admission policies are cluster-scoped. Enable each in only one release of a cluster.
-# Only Rollcall may reduce the replicas of a validator StatefulSet.
-admissionPolicy:
-  enabled: false
-# Denies deleting the StatefulSet of a validator that is in consensus.
-deleteGuard:
-  enabled: false
-# Flux and Argo CD cannot revert a rollback or an upgrade, or stop a validator.
-gitopsGuard:
-  enabled: false
-# Applying a manifest keeps the replicas that Rollcall set. Requires Kubernetes 1.36.
+# A cluster-scoped policy with which applying a manifest keeps the replicas that Rollcall set. Enable it in only one release
+# of a cluster. Requires Kubernetes 1.36.
 keepReplicas:
   enabled: false

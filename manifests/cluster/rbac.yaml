@@ -17,6 +17,10 @@ rules:
   - apiGroups: [argoproj.io]
     resources: [workflowtaskresults]
     verbs: [create, patch]
+  # The chart installs its alerts if it detects the Prometheus Operator.
+  - apiGroups: [monitoring.coreos.com]
+    resources: [podmonitors, prometheusrules]
+    verbs: [get, list, watch, create, update, patch, delete]
   # In older versions of Kubernetes, admin covers only the events of the core group.
   - apiGroups: [events.k8s.io]
     resources: [events]

@@ -2548,6 +2548,37 @@ spec:
                   anything, and the plan is accepted if it passes the safety checks.
                 format: int32
                 type: integer
+              workloads:
+                description: Workloads lists the StatefulSets and Deployments that
+                  the admission policy protects.
+                items:
+                  description: WorkloadStatus specifies which pods of a workload the
+                    admission policy protects.
+                  properties:
+                    name:
+                      description: Name is statefulset/NAME or deployment/NAME.
+                      maxLength: 265
+                      type: string
+                    neededPods:
+                      description: NeededPods is the highest pod ordinal of a bonded
+                        validator, plus one.
+                      format: int32
+                      type: integer
+                    quorumPods:
+                      description: QuorumPods is the lowest number of pods of a shared
+                        StatefulSet that keeps the quorum and spec.safety.minValidators.
+                      format: int32
+                      type: integer
+                    validator:
+                      description: Validator is the name of that validator.
+                      maxLength: 265
+                      type: string
+                  required:
+                  - name
+                  type: object
+                maxItems: 2256
+                type: array
+                x-kubernetes-list-type: atomic
             type: object
         required:
         - spec

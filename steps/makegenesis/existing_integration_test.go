@@ -12,6 +12,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/rest"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
@@ -128,4 +129,16 @@ func TestTheGenesisOfAVolumeIsCompleted(t *testing.T) {
 	after := p.start(t)
 	require.Equal(t, before.Data, after.Data)
 	require.True(t, *after.Immutable)
+}
+
+func TestTheJobGivesUpItsAccessToTheKeys(t *testing.T) {
+	t.Parallel()
+	p := newPlace(t)
+	p.Binding = "genesis"
+	p.start(t)
+	asJob := p.Clients(t, "test", func(c *rest.Config) { c.Impersonate.UserName = "system:serviceaccount:" + p.NS + ":genesis" })
+	p.await(t, "a denial", func(ctx context.Context) bool {
+		_, err := asJob.Kube.CoreV1().Secrets(p.NS).Get(ctx, "validator-0-operator", metav1.GetOptions{})
+		return apierrors.IsForbidden(err)
+	})
 }

@@ -51,6 +51,7 @@ type Config struct {
 	Accounts string `envconfig:"GENESIS_ACCOUNTS" desc:"space-separated further accounts with their initial balances, each as ADDRESS=COINS"`
 	Fee      string `envconfig:"GENESIS_FEE" desc:"fee of each genesis transaction, on chains that require a fee"`
 	Stage    string `envconfig:"GENESIS_STAGE" desc:"draft writes the genesis to draft.json for the chain binary to validate; store stores it only if it equals validated.json; if unset, the genesis is stored without validation"`
+	Binding  string `envconfig:"ROLE_BINDING" desc:"RoleBinding to delete after a success, so that the Job's ServiceAccount can no longer read the keys"`
 	KeysOnly bool   `split_words:"true" desc:"generate keys but no genesis, to join an existing chain"`
 
 	VotingPeriod time.Duration `envconfig:"GENESIS_VOTING_PERIOD" desc:"voting period of the standard x/gov, unless genesis.yaml sets it; if unset, the chain's default stays"`
@@ -112,6 +113,9 @@ func makeGenesis(ctx context.Context, s *step.Session, cfg Config) (step.Result,
 	if err != nil {
 		return step.Result{}, err
 	}
+	if err := giveUpPermissions(ctx, s.Clients, cfg.Binding); err != nil {
+		return step.Result{}, err
+	}
 	msg := fmt.Sprintf("chain %s has %d accounts, and %d validators in its genesis", stored.ChainID, len(stored.Nodes), stored.Validators)
 	if cfg.KeysOnly {
 		msg = fmt.Sprintf("%d validators have keys for chain %s; ConfigMap %s lists their accounts, which must be funded before staking",
@@ -121,6 +125,18 @@ func makeGenesis(ctx context.Context, s *step.Session, cfg Config) (step.Result,
 		msg += fmt.Sprintf("; started %d", started)
 	}
 	return step.Result{Message: msg + stored.changedInputsWarning(), Outputs: map[string]string{"validators": strconv.Itoa(stored.Validators)}}, nil
+}
+
+// giveUpPermissions deletes the Job's RoleBinding, if it is named. The next apply of the manifest creates it again.
+func giveUpPermissions(ctx context.Context, clients *kube.Clients, binding string) error {
+	if binding == "" {
+		return nil
+	}
+	err := clients.Kube.RbacV1().RoleBindings(clients.Namespace).Delete(ctx, binding, metav1.DeleteOptions{})
+	if apierrors.IsNotFound(err) {
+		return nil
+	}
+	return kube.WrapAPIError(err, "delete", "rolebindings.rbac.authorization.k8s.io", clients.Namespace, binding)
 }
 
 // changedInputsWarning returns a warning about the inputs that have changed since the genesis was generated, or an

@@ -14,7 +14,7 @@ import (
 // onPodStopped signals blockDrains that a pod is no longer ready, if the pod may belong to a validator.
 func (w *watcher) onPodStopped(pod *corev1.Pod) {
 	owner := workload.OwnerOf(pod)
-	if _, inNetwork := roster.LayoutOf(w.network.Load()).Workloads()[owner]; inNetwork || owner.Kind == roster.StatefulSet {
+	if _, inNetwork := roster.LayoutOf(w.network.Load()).Workloads()[owner]; inNetwork {
 		notify(w.podStops)
 	}
 }
@@ -24,13 +24,14 @@ func (w *watcher) onPodStopped(pod *corev1.Pod) {
 //
 // A reconciliation also blocks evictions, but too late: it first queries the stopped chain node, and waits for that
 // query to fail. A drain could evict a second pod in that time. So blockDrains runs in its own goroutine.
-func (w *watcher) blockDrains(ctx context.Context, drainGuard pdb.Guard) {
+func (w *watcher) blockDrains(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-w.podStops:
-			drainGuard.Clusters = reconciler.GuardedClusters(w.network.Load())
+			vnet := w.network.Load()
+			drainGuard := pdb.Guard{Clients: w.session.Clients, Network: vnet, Clusters: reconciler.GuardedClusters(vnet), Log: w.session.Log, Now: w.session.Now}
 			_, _ = drainGuard.Close(ctx, "a pod has just stopped") // the reconciliation reports any error
 			w.requestReconcile()
 		}

@@ -16,14 +16,10 @@ import (
 
 // A network can span several Kubernetes clusters, its member clusters. The watcher polls the other clusters, because an
 // informer would hide that a cluster has stopped responding.
-const (
-	// clusterPollInterval is the normal time between two polls of the other clusters.
-	clusterPollInterval = 5 * time.Second
-	// clusterPollIntervalWithGuard applies if the drain guard is enabled, which blocks further evictions while a
-	// validator is down. The interval is shorter, because a poll could otherwise miss the downtime: an evicted pod may
-	// be replaced, and ready again, between two polls.
-	clusterPollIntervalWithGuard = 2 * time.Second
-)
+
+// clusterPollInterval is the time between two polls of the other clusters. It is short, because the drain guard must not
+// miss an evicted pod that is replaced and ready again between two polls.
+const clusterPollInterval = 2 * time.Second
 
 // readInitialNetwork reads the ValidatorNetwork. In a multi-cluster network it waits until a majority of the clusters
 // responds.
@@ -79,12 +75,8 @@ func (p clusterPollResult) relevantFields() any {
 // pollMemberClusters polls the other member clusters until ctx ends, and triggers a reconciliation after each change.
 // It makes no request for a network in one cluster.
 func (w *watcher) pollMemberClusters(ctx context.Context, poll func(context.Context) clusterPollResult) {
-	interval := clusterPollInterval
-	if len(w.config.Guard) > 0 {
-		interval = clusterPollIntervalWithGuard
-	}
 	var previous clusterPollResult
-	for running := true; running; running = sleep(ctx, interval) {
+	for running := true; running; running = sleep(ctx, clusterPollInterval) {
 		if n := w.network.Load(); n == nil || n.Spec.Clusters == nil {
 			continue
 		}

@@ -33,7 +33,6 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/board"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube/pdb"
 	"github.com/rollcall-dev/rollcall/internal/plan/drift"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -224,9 +223,7 @@ func (w *watcher) runAsLeader(ctx context.Context) error {
 	if err := w.startInformers(ctx); err != nil {
 		return err
 	}
-	if len(w.config.Guard) > 0 {
-		go w.blockDrains(ctx, pdb.Guard{Clients: w.session.Clients, Budgets: w.config.Guard, Log: w.session.Log, Now: w.session.Now})
-	}
+	go w.blockDrains(ctx)
 	store, clients := w.session.Store, w.session.Clients
 	go w.pollMemberClusters(ctx, func(ctx context.Context) clusterPollResult { return pollClustersOnce(ctx, store, clients) })
 	w.reconcileLoop(ctx)

@@ -5,7 +5,6 @@ package e2e
 import (
 	"fmt"
 	"path/filepath"
-	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -54,9 +53,10 @@ func releasedChartAndPlugin(t *testing.T, n *network) {
 	chartRequireChecked(t, sh(t, "kubectl rollcall doctor"))
 	uninstall(t, sh)
 
-	// The notes' command resumes automatic rollouts.
+	// The guide's commands resume automatic rollouts.
 	require.Equal(t, "1000", n.kubectl(t, "get", "statefulset/validator", "-o", "jsonpath={.spec.updateStrategy.rollingUpdate.partition}"))
-	sh(t, strings.Replace(regexp.MustCompile(`kubectl .* patch statefulset NAME .*`).FindString(notes), "NAME", "validator", 1))
+	resume := n.guideBlock(t, "upgrade-rollcall.md", "Restore the update strategy", "sh")
+	sh(t, strings.NewReplacer("NETWORK", n.resourceName(), "NAME", "validator").Replace(resume))
 	require.Equal(t, "0", n.kubectl(t, "get", "statefulset/validator", "-o", "jsonpath={.spec.updateStrategy.rollingUpdate.partition}"))
 }
 

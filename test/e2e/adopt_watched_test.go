@@ -46,7 +46,7 @@ func adoptDeployments(t *testing.T, s *adoptSite) {
 
 	// The owner stops a validator until the chain jails it. Its next pod has another name.
 	s.audit.plannedJails = []string{keys[1].address(t)}
-	s.kubectl(t, "scale", "deployment/bob-validator", "--replicas=0")
+	forceScale(t, s.namespace, "deployment/bob-validator", 0)
 	s.awaitReady(t, metav1.ConditionFalse)
 	s.until(t, "the metric of bob's outage", func() bool {
 		watcher := s.listPods(t, "rollcall.dev/component=watch")[0]

@@ -182,10 +182,10 @@ func (s *matrixSite) runOnly(t *testing.T, count int) {
 	t.Helper()
 	if s.each {
 		for i := range s.validators {
-			s.kubectl(t, "scale", "statefulset", validator(i)+"-node", fmt.Sprint("--replicas=", min(1, max(0, count-i))))
+			forceScale(t, s.namespace, "statefulset/"+validator(i)+"-node", min(1, max(0, count-i)))
 		}
 	} else {
-		s.kubectl(t, "scale", "statefulset/validator", fmt.Sprint("--replicas=", count))
+		forceScale(t, s.namespace, "statefulset/validator", count)
 	}
 	s.until(t, fmt.Sprint(count, " pods"), func() bool { return len(s.listPods(t, validatorSelector)) == count })
 }

@@ -122,7 +122,7 @@ func (d *demo) notConverged(ctx context.Context, t *testing.T, n int) string {
 
 func (d *demo) scaleSet(t *testing.T, n int) {
 	t.Helper()
-	d.kubectl(t, "scale", "statefulset/"+statefulSet, fmt.Sprintf("--replicas=%d", n))
+	forceScale(t, namespace, "statefulset/"+statefulSet, n)
 }
 
 // patch an object with a merge patch.

@@ -6,8 +6,6 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"os"
-	"path/filepath"
 	"slices"
 	"testing"
 
@@ -21,7 +19,7 @@ import (
 // drainGuard drains the demo's validators as kubectl drain does, by evictions.
 func drainGuard(t *testing.T, d *demo) {
 	d.at(t, 5)
-	d.guarded(t)
+	d.watched(t)
 	d.settledChain(t, 5)
 	d.scene(t, "of two drains the second waits until the first validator signs again", func(t *testing.T) string {
 		const first, second = 3, 4
@@ -70,17 +68,6 @@ func (d *demo) drain(t *testing.T, ordinal int) (refused int, height int64) {
 		return true, ""
 	})
 	return refused, height
-}
-
-// guarded is watched, with the component drain-guard.
-func (d *demo) guarded(t *testing.T) {
-	t.Helper()
-	dir := t.TempDir()
-	manifests, err := filepath.Rel(dir, filepath.Join(d.root, "manifests"))
-	require.NoError(t, err)
-	text := fmt.Sprintf("namespace: %s\nresources: [%s/overlays/demo-drift]\ncomponents: [%[2]s/components/drain-guard]\n", namespace, manifests)
-	require.NoError(t, os.WriteFile(filepath.Join(dir, "kustomization.yaml"), []byte(text), 0o600))
-	d.watchedBy(t, dir)
 }
 
 func (d *demo) budget(t *testing.T) *policyv1.PodDisruptionBudget {

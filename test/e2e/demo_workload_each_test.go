@@ -49,15 +49,14 @@ func workloadForEach(t *testing.T, d *demo) {
 	})
 
 	d.scene(t, "helm uninstall of a signing validator is refused", func(t *testing.T) string {
-		d.ok(t, "kubectl", "apply", "-f", "manifests/components/delete-guard/policy.yaml")
-		t.Cleanup(func() { d.ok(t, "kubectl", "delete", "-f", "manifests/components/delete-guard/policy.yaml") })
+		d.kubectl(t, "annotate", "vnet/"+networkName, "rollcall.dev/disposable-")
 		eventually(t, requestLimit, "the guard", func(ctx context.Context) (bool, string) {
 			err := d.kube.AppsV1().StatefulSets(namespace).Delete(ctx, release+"-node", metav1.DeleteOptions{DryRun: []string{metav1.DryRunAll}})
 			return statusOf(err).Code == 403, fmt.Sprint("a deletion would end with ", err)
 		})
 		out, code := d.helm(t, "uninstall", release, "--no-hooks", "--debug") // without, Helm keeps the reason
 		require.NotZero(t, code, out)
-		require.Contains(t, out, "run first: kubectl rollcall -n "+namespace+" remove "+release)
+		require.Contains(t, out, "first run: kubectl rollcall -n "+namespace+" --network "+networkName+" remove "+release)
 
 		// The hook is refused too, as long as five are the fewest that there may be.
 		d.patch(t, "vnet/"+networkName, m{"spec": m{"safety": m{"minValidators": 5}}})

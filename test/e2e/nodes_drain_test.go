@@ -32,30 +32,37 @@ func nodesDrainInTurn(t *testing.T, n *network) {
 
 func nodesDrainTogether(t *testing.T, n *network) {
 	nodesGuard(t, n)
-	first, uncordonFirst := nodesDrain(t, n, n.nodeOf(t, 0))
-	second, uncordonSecond := nodesDrain(t, n, n.nodeOf(t, 1))
+	output := drainTogether(t, n, n.nodeOf(t, 0), n.nodeOf(t, 1), "validator")
+	recorder{network: n}.keep(t, "drain", "kubectl drain NODE --ignore-daemonsets --delete-emptydir-data", output)
+}
+
+// drainTogether drains two Kubernetes nodes concurrently, and returns the output of the drain that has to wait.
+func drainTogether(t *testing.T, n *network, firstNode, secondNode, budget string) string {
+	t.Helper()
+	first, uncordonFirst := nodesDrain(t, n, firstNode)
+	second, uncordonSecond := nodesDrain(t, n, secondNode)
 	n.until(t, "one drain", func() bool { return first.exited() || second.exited() })
 	if !first.exited() {
 		first, second, uncordonFirst, uncordonSecond = second, first, uncordonSecond, uncordonFirst
 	}
 	n.requireExit(t, first, fault.OK)
 	n.during(t, second, "the guard", func() bool {
-		return strings.Contains(n.kubectl(t, "get", "pdb", "validator", "-o", "jsonpath={.metadata.annotations}"), "rollcall.dev/held")
+		return strings.Contains(n.kubectl(t, "get", "pdb", budget, "-o", "jsonpath={.metadata.annotations}"), "rollcall.dev/held")
 	})
 	n.awaitNewBlocks(t, 5)
 	require.False(t, second.exited(), "the second drain must wait for the first validator")
 
 	uncordonFirst()
 	n.requireExit(t, second, fault.OK)
-	recorder{network: n}.keep(t, "drain", "kubectl drain NODE --ignore-daemonsets --delete-emptydir-data", second.output.String())
 	n.awaitNewBlocks(t, 3)
 	uncordonSecond()
+	return second.output.String()
 }
 
-// nodesGuard installs the drain guard, and fails the scenario whenever two validators are down.
+// nodesGuard installs the watcher, and fails the scenario whenever two validators are down.
 func nodesGuard(t *testing.T, n *network) {
 	t.Helper()
-	n.installReconcile(t, "watcher", "drain-guard")
+	n.installReconcile(t, "watcher")
 	n.kubectl(t, "rollout", "status", "deployment/rollcall-watch")
 	t.Cleanup(func() { n.onPoll = nil })
 	n.onPoll = func() {

@@ -22,7 +22,7 @@ import (
 // guideBlock returns the first code block in a language below a heading of a guide, for the network's namespace.
 func (n *network) guideBlock(t *testing.T, guide, heading, language string) string {
 	t.Helper()
-	block := regexp.MustCompile("(?s)\n## " + heading + "\n.*?```" + language + "\n(.*?)```").FindStringSubmatch(readFile(t, "../../docs/guides/"+guide))
+	block := regexp.MustCompile("(?s)\n###? " + heading + "\n.*?```" + language + "\n(.*?)```").FindStringSubmatch(readFile(t, "../../docs/guides/"+guide))
 	require.NotNil(t, block, "%s has no %s block below %q", guide, language, heading)
 	return strings.ReplaceAll(block[1], "my-chain", n.namespace)
 }

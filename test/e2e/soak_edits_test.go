@@ -184,7 +184,7 @@ func (s *soak) scaleStatefulSet(t *testing.T, replicas int) {
 			s.hit(ordinal, pod)
 		}
 	}
-	s.kubectl(t, "scale", "statefulset/validator", "--replicas="+strconv.Itoa(replicas))
+	forceScale(t, s.namespace, "statefulset/validator", replicas)
 }
 
 func (s *soak) moveName(t *testing.T) {

@@ -110,7 +110,7 @@ func (s *soak) start(t *testing.T) {
 	s.network.start(t)
 	s.patchResource(t, fmt.Sprintf(`{"spec": {"drift": {"roll": %t}, "safety": {"unjail": %t}}}`, s.setup.DriftRoll, s.setup.Unjail))
 	if s.setup.Watcher {
-		s.installReconcile(t, "watcher", "drain-guard")
+		s.installReconcile(t, "watcher")
 		s.kubectl(t, "rollout", "status", "deployment/rollcall-watch", "--timeout="+limit.String())
 	}
 	s.observer = startObserver(t, s.network)

@@ -283,6 +283,7 @@ func infrastructureScenarios() []scenario.Group {
 		on(fourNodes, onWorkers("drains"),
 			row("drains-in-turn", extended, "nodes drain", nodesDrainInTurn),
 			row("two-drains-together", gate, "nodes drain transcripts", nodesDrainTogether)),
+		on(fourNodes, page("helm-and-sentries.md", "adopted"), row("ordinary-commands", gate, "nodes drain adopt", ordinaryCommands)),
 		on(fourNodes, onWorkers("frozen"),
 			row("frozen-roll", extended, "nodes roll lock", nodesFrozenRoll),
 			row("frozen-upgrade", extended, "nodes upgrade lock", nodesFrozenUpgrade)),

@@ -35,7 +35,7 @@ func guideTranscripts(t *testing.T, n *network) {
 	jobs.record(t, "handover-refused", fault.Config, "handover validator-2")
 	jobs.record(t, "replace", fault.OK, "replace validator-2")
 
-	n.kubectl(t, "scale", "statefulset/validator", "--replicas=4") // one of the four members stops
+	forceScale(t, n.namespace, "statefulset/validator", 4) // one of the four members stops
 	n.kubectl(t, "wait", "--for=delete", "pod/validator-4", "--timeout=5m")
 	jobs.record(t, "roll-refused", fault.Refused, "roll validator-1")
 	jobs.record(t, "resync-refused", fault.Refused, "resync validator-1 --yes")
@@ -68,13 +68,7 @@ func keyChangeTranscripts(t *testing.T, n *network) {
 
 func recordReplicaGuard(t *testing.T, n *network) {
 	t.Helper()
-	const policy, command = "../../manifests/components/admission-policy/policy.yaml", "scale statefulset/validator --replicas=2"
-	execute(t, "", "kubectl", "apply", "-f", policy)
-	defer execute(t, "", "kubectl", "delete", "-f", policy)
-	n.until(t, "the API server to load the policy", func() bool {
-		_, err := tryExecute(t, "", "kubectl", append(strings.Fields(command), "-n", n.namespace, "--dry-run=server")...)
-		return err != nil && strings.Contains(err.Error(), "still in consensus")
-	})
+	const command = "scale statefulset/validator --replicas=2"
 	p := background(t, exec.CommandContext(t.Context(), "kubectl", append(strings.Fields(command), "-n", n.namespace)...))
 	require.NotEqual(t, fault.OK, n.exitCode(t, p))
 	recorder{network: n}.keep(t, "replica-guard", "kubectl "+command, p.output.String())

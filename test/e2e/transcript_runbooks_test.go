@@ -27,7 +27,7 @@ func runbookTranscripts(t *testing.T, n *network) {
 	require.Contains(t, runs.record(t, "runbook-unjail-refused", fault.Refused, "unjail validator-2"), "would jail it again")
 
 	n.audit.haltExpected = true
-	n.kubectl(t, "scale", "statefulset", "validator", "--replicas=3")
+	forceScale(t, n.namespace, "statefulset/validator", 3)
 	n.until(t, "the halt", func() bool { return time.Since(n.audit.grewAt) > haltThreshold })
 	require.Contains(t, reads.record(t, "runbook-halted", fault.OK, "status"), "Likely cause")
 	recovery := n.submit(t, "recover", "--reason", "the chain is halted", "--yes")

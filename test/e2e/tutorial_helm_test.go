@@ -4,11 +4,9 @@ package e2e
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strconv"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -35,14 +33,14 @@ type tutorial struct {
 }
 
 func helmTutorial(t *testing.T, u *tutorial) {
-	u.env = append(u.env, "PATH="+filepath.Dir(strings.TrimSpace(execute(t, "", "../tool.sh", "helm4")))+":"+os.Getenv("PATH"))
+	u.useHelm(t, "helm4")
 	u.run(t, "helm install chain", fault.OK)
 	u.awaitHealthy(t)
 
 	installed := u.uids(t)
 	require.Regexp(t, `sentry-1 +yes.* yes`, u.run(t, "adopt --dry-run", fault.OK))
 	u.run(t, "helm install rollcall", fault.OK)
-	u.run(t, "adopt --pause-rollouts", fault.OK)
+	u.run(t, "adopt --yes", fault.OK)
 	u.run(t, "kubectl wait", fault.OK)
 	u.run(t, "status", fault.OK)
 	u.run(t, "pruning=none", fault.OK)
@@ -92,15 +90,11 @@ func (u *tutorial) run(t *testing.T, text string, want fault.Code) string {
 	script, transcript := u.blocks[0][1]+u.blocks[0][3], u.blocks[0][2]
 	u.blocks = u.blocks[1:]
 	require.Contains(t, script, text, "the next block of the tutorial")
-	t.Logf("height %d: %s", u.audit.height, script)
-	cmd := exec.CommandContext(t.Context(), "bash", "-ec", script)
-	cmd.Dir, cmd.Env = u.workDir, u.env
-	p := background(t, cmd)
-	u.requireExit(t, p, want)
+	output := u.shell(t, want, script)
 	if transcript != "" {
-		u.keep(t, transcript, script, p.output.String())
+		u.keep(t, transcript, script, output)
 	}
-	return p.output.String()
+	return output
 }
 
 func (u *tutorial) uids(t *testing.T) (all []types.UID) {

@@ -107,9 +107,9 @@ func TestABackupBringsTheStateBackIntoAnEmptyNamespace(t *testing.T) {
 func TestABackupGoesOverWhatIsThereButNotOverARunningOperation(t *testing.T) {
 	t.Parallel()
 	v := newVault(t)
-	v.must(t, "backup-state", "backup", map[string]string{"BACKUP_TO": "configmap/demo-backup"})
-	v.must(t, "backup-state", "backup", map[string]string{"BACKUP_TO": "configmap/demo-backup"}) // replaces it
-	const from = "configmap/demo-backup"
+	v.must(t, "backup-state", "backup", map[string]string{"BACKUP_TO": "configmap/rollcall-backup"})
+	v.must(t, "backup-state", "backup", map[string]string{"BACKUP_TO": "configmap/rollcall-backup"}) // replaces it
+	const from = "configmap/rollcall-backup"
 	_, err := v.networks().Patch(t.Context(), "demo", types.MergePatchType, []byte(`{"spec":{"validators":9,"safety":{"faultBudget":0}}}`), metav1.PatchOptions{})
 	require.NoError(t, err)
 
@@ -127,7 +127,7 @@ func TestABackupGoesOverWhatIsThereButNotOverARunningOperation(t *testing.T) {
 	require.EqualValues(t, 1, *n.Spec.Safety.FaultBudget)
 	require.Equal(t, "busy", n.Status.History[0].Run.UID, "what came after the backup did happen")
 
-	_, err = v.Admin().CoreV1().ConfigMaps(v.NS).Patch(t.Context(), "demo-backup", types.MergePatchType, []byte(`{"metadata":{"labels":null}}`), metav1.PatchOptions{})
+	_, err = v.Admin().CoreV1().ConfigMaps(v.NS).Patch(t.Context(), "rollcall-backup", types.MergePatchType, []byte(`{"metadata":{"labels":null}}`), metav1.PatchOptions{})
 	require.NoError(t, err)
 	e = v.run(t, "backup-state", "backup", map[string]string{"BACKUP_TO": from})
 	e.is(t, 2, "exists and is not a backup; choose another name")

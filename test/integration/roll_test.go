@@ -298,33 +298,29 @@ func TestRoll(t *testing.T) {
 	})
 
 	t.Run("node drains wait while a run is at work", func(t *testing.T) {
-		w.grant(t, "components/drain-guard")
 		budgets := w.Admin().PolicyV1().PodDisruptionBudgets(w.NS)
 		own, err := budgets.Create(t.Context(), &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Name: "validator"}, Spec: policyv1.PodDisruptionBudgetSpec{
 			MinAvailable: ptr.To(intstr.FromInt32(3)), Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"app": "validator"}},
 		}}, metav1.CreateOptions{})
 		require.NoError(t, err)
-		look, guard := w.reconciler(t), map[string]string{"GUARD": "validator"}
-		look(guard) // so that there is nothing left to repair
+		look := w.reconciler(t)
+		look(nil) // so that there is nothing left to repair
 		p := w.pod(t, 0)
 		run := map[string]string{"RUN_KIND": "Pod", "RUN_NAME": p.Name}
 		w.must(t, "acquire-lock", string(p.UID), run)
-		require.Equal(t, "busy", look(guard).message.Outputs["outcome"])
+		require.Equal(t, "busy", look(nil).message.Outputs["outcome"])
 		closed, err := budgets.Get(t.Context(), "validator", metav1.GetOptions{})
 		require.NoError(t, err)
 		require.Equal(t, "100%", closed.Spec.MinAvailable.StrVal)
 		require.Contains(t, closed.Annotations["rollcall.dev/held"], "a run is in progress")
 
 		w.must(t, "release-lock", string(p.UID), run)
-		e := look(guard)
+		e := look(nil)
 		e.is(t, 0)
 		open, err := budgets.Get(t.Context(), "validator", metav1.GetOptions{})
 		require.NoError(t, err)
 		require.Equal(t, own.Spec, open.Spec, "%v", open.Annotations)
 		require.Empty(t, open.Annotations)
-
-		e = look(map[string]string{"GUARD": "validator,unknown"})
-		e.is(t, 2, "PodDisruptionBudget "+w.NS+"/unknown")
 	})
 }
 

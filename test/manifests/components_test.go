@@ -3,7 +3,6 @@ package manifests
 import (
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -45,34 +44,6 @@ func TestEveryContainerTakesTheSettingsForAll(t *testing.T) {
 	require.Equal(t, 2*containers, strings.Count(text, "name: rollcall-settings\n"))
 	require.Equal(t, strings.Count(text, "secretName: rollcall-clusters\n"), strings.Count(text, "name: rollcall-ca\n"), "volumes")
 	require.Equal(t, strings.Count(text, "mountPath: /etc/rollcall/clusters\n"), strings.Count(text, "mountPath: /etc/rollcall/ca\n"))
-}
-
-// The pods must start anew when the budgets change: they read them once.
-func TestTheGuardKnowsItsBudgets(t *testing.T) {
-	t.Parallel()
-	const start = "namespace: net\nresources: [../base]\ncomponents: [../components/cronjob, ../components/watcher, ../components/drain-guard]\n"
-	names := regexp.MustCompile(`name: (rollcall-guard-\w+)\n`)
-	one := kustomize(t, start)
-	several := kustomize(t, start+`
-patches:
-  - target: {kind: ConfigMap, name: rollcall-guard}
-    patch: |
-      - {op: replace, path: /data/budgets, value: "alice,bob"}
-  - target: {kind: Role, name: rollcall-guard}
-    patch: |
-      - {op: replace, path: /rules/0/resourceNames, value: [alice, bob]}
-`)
-	require.Contains(t, one, "budgets: validator\n")
-	require.Contains(t, one, "replicas: 2\n", "a drain may take a watcher, too")
-	require.Contains(t, several, "budgets: alice,bob\n")
-	require.Regexp(t, `resourceNames:\n +- alice\n +- bob\n`, several)
-	for _, text := range []string{one, several} {
-		found := names.FindAllStringSubmatch(text, -1)
-		require.Len(t, found, 3, "the ConfigMap, the watcher and the schedule")
-		require.Equal(t, found[0], found[1])
-		require.Equal(t, found[0], found[2])
-	}
-	require.NotEqual(t, names.FindString(one), names.FindString(several))
 }
 
 func TestPrometheusOperatorGetsTheSameRules(t *testing.T) {

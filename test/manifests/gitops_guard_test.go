@@ -3,13 +3,10 @@
 package manifests
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -20,13 +17,18 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/rollcall-dev/rollcall/test/kubetest"
-	"github.com/rollcall-dev/rollcall/test/observe"
 )
 
 func TestTheGitOpsGuardDeniesOnlyAToolsHarmfulChanges(t *testing.T) {
 	t.Parallel()
-	s := kubetest.NewSite(t)
-	applyPolicy(t, s, "gitops-guard")
+	var listed []string
+	for i := range 30 {
+		listed = append(listed, fmt.Sprintf(`{"name":"statefulset/set-%d"}`, i))
+	}
+	for _, name := range []string{"replaced", "forced", "pruned", "by-kubectl"} {
+		listed = append(listed, `{"name":"statefulset/`+name+`"}`)
+	}
+	s := newGuardedSite(t, strings.Join(listed, ",")).Site
 	const template = `{"spec":{"template":{"spec":{"containers":[{"name":"node","image":"chain:v1"}]}}}}`
 	sets := 0
 	try := func(mark, change string, o metav1.PatchOptions) error {
@@ -37,19 +39,13 @@ func TestTheGitOpsGuardDeniesOnlyAToolsHarmfulChanges(t *testing.T) {
 		return err
 	}
 	tool := metav1.PatchOptions{FieldManager: "helm-controller"}
-	observe.Until(t, time.Minute, 500*time.Millisecond, "the policy to take effect", func(context.Context) error {
-		if try(`hold":"true"`, template, tool) == nil {
-			return errors.New("the change was accepted")
-		}
-		return nil
-	})
 	for _, c := range []struct{ mark, change, denial string }{
 		{`hold":"true"`, template, "is replacing a pod"},
 		{`on-delete":"restart"`, template, "is replacing a pod"},
 		{`on-delete":"pinned"`, template, ""},
 		{`outdated-images":"chain:v0,chain:v1"`, template, "predates the last upgrade"},
 		{`outdated-images":"chain:v10"`, template, ""},
-		{`scaled-by":"my-chain"`, `{"spec":{"replicas":null}}`, "commit 2 replicas, or lower spec.validators of ValidatorNetwork my-chain"},
+		{`scaled-by":"my-chain"`, `{"spec":{"replicas":null}}`, "commit 2 replicas, or lower spec.validators of ValidatorNetwork chain"},
 		{`scaled-by":"my-chain"`, `{"spec":{"replicas":3}}`, ""},
 		{`replicas":"2"`, `{"spec":{"replicas":1}}`, ""},
 		{`replicas":"2"`, `{"spec":{"updateStrategy":{"type":"OnDelete","rollingUpdate":null}}}`, "spec.updateStrategy.type"},
@@ -57,7 +53,7 @@ func TestTheGitOpsGuardDeniesOnlyAToolsHarmfulChanges(t *testing.T) {
 		{`replicas":"2"`, `{"spec":{"updateStrategy":null}}`, "lowering the partition from 1000 to 0"},
 		{`replicas":"2"`, `{"spec":{"updateStrategy":{"rollingUpdate":null}}}`, "lowering the partition from 1000 to 0"},
 		{`replicas":"2"`, `{"spec":{"updateStrategy":{"rollingUpdate":{"partition":2}}}}`, ""},
-		{`replicas":"2"`, `{"spec":{"ordinals":{"start":1}}}`, "spec.ordinals.start would delete pods of this StatefulSet; commit 0"},
+		{`replicas":"2"`, `{"spec":{"ordinals":{"start":1}}}`, "spec.ordinals.start would delete pods of this StatefulSet; keep 0"},
 		{`replicas":"2"`, `{"spec":{"ordinals":{"start":0}}}`, ""},
 	} {
 		if err := try(c.mark, c.change, tool); c.denial == "" {
@@ -68,9 +64,9 @@ func TestTheGitOpsGuardDeniesOnlyAToolsHarmfulChanges(t *testing.T) {
 	}
 	require.NoError(t, try(`hold":"true"`, template, metav1.PatchOptions{FieldManager: "kubectl-patch"}))
 
-	// The marks outlive a deleted network, and then only the command in the denial removes them.
+	// The marks outlive an uninstalled Rollcall, and then only the command in the denial ends them.
 	const fewer = `{"spec":{"replicas":1}}`
-	for _, mark := range []string{`scaled-by":"deleted"`, `hold":"true","rollcall.dev/scaled-by":"deleted"`, `on-delete":"restart"`} {
+	for _, mark := range []string{`hold":"true","rollcall.dev/scaled-by":"chain"`, `on-delete":"restart"`} {
 		name := followAnnotateCommand(t, s, try(mark, fewer, tool))
 		_, err := s.Admin().AppsV1().StatefulSets(s.NS).Patch(t.Context(), name, types.MergePatchType, []byte(fewer), tool)
 		require.NoError(t, err, mark)
@@ -114,8 +110,6 @@ func checkReplace(t *testing.T, s kubetest.Site) {
 	denial := replace(fakeArgoCD(t, s), nil)
 	require.ErrorContains(t, denial, "sync without Replace=true", "tracking by label")
 	require.NoError(t, replace(other, map[string]string{"argocd.argoproj.io/tracking-id": "chain", "rollcall.dev/token": "1"}), "another controller")
-	followAnnotateCommand(t, s, denial)
-	require.NoError(t, replace(fakeArgoCD(t, s), nil))
 }
 
 func checkForce(t *testing.T, s kubetest.Site) {

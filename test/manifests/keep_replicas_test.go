@@ -31,7 +31,11 @@ func TestTheNumberOfPodsStaysWhateverIsApplied(t *testing.T) {
 	if apierrors.IsNotFound(admin.AdmissionregistrationV1().RESTClient().Get().Resource("mutatingadmissionpolicies").Do(t.Context()).Error()) {
 		t.Skip("this Kubernetes has no MutatingAdmissionPolicy")
 	}
-	applyPolicy(t, s, "keep-replicas")
+	wholeCluster := s
+	wholeCluster.NS = ""
+	for _, object := range kubetest.ReadManifest(t, root, "manifests", "components", "keep-replicas", "policy.yaml") {
+		wholeCluster.Create(t, object)
+	}
 	labels := map[string]string{"rollcall.dev/network": "demo"}
 	sets := admin.AppsV1().StatefulSets(ns)
 	is := func() int { return workload.Replicas(s.StatefulSet(t, "validator")) }

@@ -35,7 +35,6 @@ components:
   - ../components/watcher
   - ../components/own-workloads
   - ../components/resync-job
-  - ../components/drain-guard
   - ../components/monitoring
   - ../components/user-roles
   - ../components/prometheus-operator

@@ -44,7 +44,7 @@ func onlyMarks(to *member, write cluster.Write) bool {
 	return patch.Metadata.ResourceVersion != set.ResourceVersion || token == cmp.Or(set.Annotations[workload.TokenAnnotation], "0")
 }
 
-// fluxLabel marks the objects that Flux applies. The simulator has no model of the GitOps guard.
+// fluxLabel marks the objects that Flux applies. The simulator has no model of the admission policy.
 const fluxLabel = "kustomize.toolkit.fluxcd.io/name"
 
 // checkNoHold checks that a settled network accepts commits again.

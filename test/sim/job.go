@@ -447,7 +447,7 @@ var defaults = map[reflect.Type]reflect.Value{}
 // settings are the variables of every job. Blocks and pod changes end the waits, so slow polls
 // delay nothing.
 var settings = map[string]any{
-	"ReadyTimeout": readyTimeout, "ReadyPoll": 3 * time.Second, "Guard": step.Names{budgetName},
+	"ReadyTimeout": readyTimeout, "ReadyPoll": 3 * time.Second,
 }
 
 // load fills the configuration of a step as its environment would.

@@ -13,6 +13,8 @@ type component struct {
 	dir string
 	// value is the path of its switch in values.yaml; empty if it is always installed.
 	value string
+	// detector is the named template that evaluates a switch whose value can be "auto".
+	detector string
 	// needsArgo is true if all its objects are useless without Argo.
 	needsArgo bool
 }
@@ -20,16 +22,12 @@ type component struct {
 // The component openshift has no objects; withValues applies its switch.
 var components = []component{
 	{dir: "base"},
-	{dir: "components/admission-policy", value: "admissionPolicy.enabled"},
 	{dir: "components/backup", value: "backup.enabled", needsArgo: true},
 	{dir: "components/cronjob", value: "cronjob.enabled"},
-	{dir: "components/delete-guard", value: "deleteGuard.enabled"},
-	{dir: "components/drain-guard", value: "drainGuard.enabled"},
-	{dir: "components/gitops-guard", value: "gitopsGuard.enabled"},
 	{dir: "components/keep-replicas", value: "keepReplicas.enabled"},
 	{dir: "components/monitoring", value: "monitoring.enabled"},
 	{dir: "components/own-workloads", value: "ownWorkloads.enabled"},
-	{dir: "components/prometheus-operator", value: "prometheusOperator.enabled"},
+	{dir: "components/prometheus-operator", value: "prometheusOperator.enabled", detector: "rollcall.prometheusOperator"},
 	{dir: "components/resync-job", value: "resyncJob.enabled"},
 	{dir: "components/user-roles", value: "userRoles.enabled"},
 	{dir: "components/watcher", value: "watcher.enabled"},
@@ -40,7 +38,9 @@ var components = []component{
 // if it always is.
 func (c component) condition(group string) string {
 	var all []string
-	if c.value != "" {
+	if c.detector != "" {
+		all = append(all, `(include "`+c.detector+`" .)`)
+	} else if c.value != "" {
 		all = append(all, ".Values."+c.value)
 	}
 	if c.needsArgo || group == "argoproj.io" {

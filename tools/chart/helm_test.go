@@ -7,7 +7,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -67,7 +66,6 @@ func (h helm) template(t *testing.T, flags ...string) string {
 func byName(t *testing.T, manifest string) map[string]string {
 	t.Helper()
 	all := map[string]string{}
-	manifest = regexp.MustCompile(`rollcall-guard-\w{10}`).ReplaceAllString(manifest, "rollcall-guard")
 	for _, o := range kubetest.Decode(t, []byte(manifest)) {
 		unstructured.RemoveNestedField(o.Object, "spec", "template", "metadata", "annotations", "rollcall.dev/values-checksum")
 		if o.GroupVersionKind().Group == "admissionregistration.k8s.io" {
@@ -81,17 +79,14 @@ func byName(t *testing.T, manifest string) map[string]string {
 }
 
 func TestTheChartRendersWhatKustomizeBuilds(t *testing.T) {
-	const guard = "components/drain-guard" // it patches the watcher, so it must follow it
 	var switches, dirs []string
 	for _, c := range components[1:] {
 		switches = append(switches, c.value+".enabled=true")
-		if c.dir != guard {
-			dirs = append(dirs, c.dir)
-		}
+		dirs = append(dirs, c.dir)
 	}
 	built := func(more ...string) map[string]string {
 		objects, err := kustomize.Build(manifests, types.Kustomization{
-			Namespace: "net", Resources: []string{"base"}, Components: slices.Concat(dirs, []string{guard, "components/network-roles"}, more),
+			Namespace: "net", Resources: []string{"base"}, Components: slices.Concat(dirs, []string{"components/network-roles"}, more),
 			Images: []types.Image{{Name: "rollcall", NewName: "ghcr.io/rollcall-dev/rollcall", NewTag: "dev"}},
 		})
 		require.NoError(t, err)
@@ -120,6 +115,10 @@ func TestValues(t *testing.T) {
 		require.NotContains(t, byName(t, h.template(t, argo, "--set", "argo.enabled=false")), template)
 		require.NotContains(t, byName(t, h.template(t, "--api-versions=argoproj.io/v1alpha1")), template, "Argo CD alone")
 
+		const operator, alerts = "--api-versions=monitoring.coreos.com/v1/PrometheusRule", "PrometheusRule rollcall"
+		require.Contains(t, byName(t, h.template(t, operator)), alerts)
+		require.NotContains(t, byName(t, h.template(t)), alerts)
+
 		for _, c := range components[1:] {
 			source := "templates/generated/" + filepath.Base(c.dir) + ".yaml"
 			require.Contains(t, h.template(t, argo, "--set", c.value+".enabled=true"), source)
@@ -139,7 +138,7 @@ func TestValues(t *testing.T) {
 
 		for value, cause := range map[string]string{
 			"wacher.enabled=false": "wacher", "watcher.enabled=no": "watcher", "argo.enabled=maybe": "argo", "image.digest=abc": "digest",
-			"image.repository=r.example/rollcall:v1": "repository", "drainGuard.enabled=true,watcher.enabled=false": "drainGuard needs the watcher",
+			"image.repository=r.example/rollcall:v1": "repository", "gitopsGuard.enabled=true": "gitopsGuard",
 		} {
 			_, log, err := h.try(t, "template", "rollcall", chart, "--set", value)
 			require.Error(t, err, value)
@@ -159,7 +158,7 @@ func TestAnUninstallKeepsTheCRDsAndTheNetwork(t *testing.T) {
 		})
 		h.run(t, "install", "rollcall", chart, "-n", "second", "--create-namespace")
 		h.run(t, "upgrade", "rollcall", chart, "-n", site.NS, "--reset-then-reuse-values", "--set",
-			"drainGuard.enabled=true,monitoring.enabled=true,ownWorkloads.enabled=true,admissionPolicy.enabled=true,deleteGuard.enabled=true,gitopsGuard.enabled=true,keepReplicas.enabled=true")
+			"monitoring.enabled=true,ownWorkloads.enabled=true,keepReplicas.enabled=true")
 
 		h.run(t, "uninstall", "rollcall", "-n", "second")
 		h.run(t, "uninstall", "rollcall", "-n", site.NS, "--wait")

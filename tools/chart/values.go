@@ -47,11 +47,6 @@ func (d *document) withValues(o *resource.Resource) error {
 			return err
 		}
 		d.replace(d.root, "rules", strings.Split("rules:\n"+rules, "\n")...)
-	case kind == "Role" && name == "rollcall-guard":
-		d.set(items(d.root, "rules")[0], "resourceNames", ".Values.drainGuard.budgets")
-	case kind == "ConfigMap" && strings.HasPrefix(name, "rollcall-guard-"): // kustomize appends a hash
-		d.replace(metadata, "name", "name: rollcall-guard")
-		d.set(child(d.root, "data"), "budgets", `join "," .Values.drainGuard.budgets`)
 	case kind == "CronJob":
 		d.cronJob(name, spec)
 	case kind == "Deployment":
@@ -92,19 +87,10 @@ func (d *document) backupDestination(pod *yaml.Node) {
 }
 
 func (d *document) watcher(spec *yaml.Node) {
-	// A drain may evict the watcher, so the drain guard needs a standby replica on another Kubernetes node.
-	d.addOptional(spec, "replicas", ".Values.watcher.replicas | default (ternary 2 0 .Values.drainGuard.enabled)")
-	pod := child(spec, "template", "spec")
-	// The watcher reads both ConfigMaps only when it starts.
-	const checksum = `list (include "rollcall.settings" .) .Values.drainGuard | toJson | sha256sum`
+	d.set(spec, "replicas", ".Values.watcher.replicas | default 2")
+	// The watcher reads the ConfigMap only when it starts.
+	const checksum = `include "rollcall.settings" . | sha256sum`
 	d.pod(child(spec, "template"), ".Values.watcher.resources", `(merge (dict "rollcall.dev/values-checksum" (`+checksum+`)) (default dict .Values.podAnnotations))`)
-	d.add(pod, "{{- if .Values.drainGuard.enabled }}",
-		"topologySpreadConstraints:",
-		"- maxSkew: 1",
-		"  topologyKey: kubernetes.io/hostname",
-		"  whenUnsatisfiable: ScheduleAnyway",
-		"  labelSelector: {matchLabels: {rollcall.dev/component: watch}}",
-		"{{- end }}")
 }
 
 func (d *document) pod(template *yaml.Node, resources, annotations string) {

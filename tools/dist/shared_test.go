@@ -91,7 +91,7 @@ func TestSharedClusterAdmitsAnAdminAndEveryPod(t *testing.T) {
 		require.NoError(t, err, out)
 	}
 	install := []string{"install", "rollcall", chart, "--skip-crds", "--set",
-		"argo.enabled=true,drainGuard.enabled=true,monitoring.enabled=true,ownWorkloads.enabled=true,resyncJob.enabled=true"}
+		"argo.enabled=true,monitoring.enabled=true,ownWorkloads.enabled=true,resyncJob.enabled=true"}
 	helm("helm3", install...)
 	// These are the writes of adopt.
 	in.ok(`---

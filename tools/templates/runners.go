@@ -13,11 +13,10 @@ const (
 type runner struct {
 	ServiceAccount, Container, Image, Command string
 	// Kind is the kind of the object that holds the lock; empty if the pod takes no lock.
-	Kind       string
-	Env        []variable
-	Reconciles bool // it maintains the drain guard
-	Serves     bool // it runs permanently, with metrics and probes
-	Writes     bool // it can write to a volume
+	Kind   string
+	Env    []variable
+	Serves bool // it runs permanently, with metrics and probes
+	Writes bool // it can write to a volume
 }
 
 // variable is an environment variable. Its value is YAML.
@@ -30,11 +29,11 @@ var (
 	}
 	reconciler = runner{
 		ServiceAccount: "rollcall-reconcile", Container: "reconcile", Image: image, Command: "reconcile", Kind: "Job",
-		Env: []variable{{"ROLLCALL_USER", "reconcile"}, {"ROLLCALL_JOB_DEADLINE", "24h"}}, Reconciles: true,
+		Env: []variable{{"ROLLCALL_USER", "reconcile"}, {"ROLLCALL_JOB_DEADLINE", "24h"}},
 	}
 	watcher = runner{
 		ServiceAccount: "rollcall-watch", Container: "watch", Image: image, Command: "watch", Kind: "Pod",
-		Env: []variable{{"ROLLCALL_LEASE", "rollcall-watch"}, {"ROLLCALL_USER", "watch"}}, Reconciles: true, Serves: true,
+		Env: []variable{{"ROLLCALL_LEASE", "rollcall-watch"}, {"ROLLCALL_USER", "watch"}}, Serves: true,
 	}
 )
 

@@ -28,12 +28,13 @@ import (
 // adoptFlags are the flags of adopt, as the user has typed them.
 type adoptFlags struct {
 	adopt.Options
-	selector     string
-	rpcPort      uint16
-	operatorKeys []string
-	chainOptions []string
-	yes, dryRun  bool
-	output       *outputFlag
+	selector      string
+	rpcPort       uint16
+	operatorKeys  []string
+	chainOptions  []string
+	yes, dryRun   bool
+	pauseRollouts bool
+	output        *outputFlag
 }
 
 func (o *globalOptions) adoptCommand() *cobra.Command {
@@ -46,6 +47,9 @@ stakes, and the chain's options. It prints what it found and the hazards, and as
 applies a ValidatorNetwork and its Role. It sends no transaction, restarts no pod, and sets
 the drift policy to report. The network is named after the chain ID, or by --network.
 
+From then on, helm and kubectl cannot stop a bonded validator by accident: a changed pod
+template waits for roll, a node drain waits for the chain, and fewer replicas are denied.
+
 For each node, it prints whether roll, upgrade and resync will work, and otherwise the change
 that is needed. With --dry-run, that needs no installation of Rollcall.
 
@@ -55,7 +59,7 @@ a node that Rollcall queries to confirm the chain's state. It becomes a candidat
 Run the command again to add nodes or operator keys, and to let Rollcall restart the nodes that
 it has only watched.`,
 		Example: `  kubectl rollcall adopt -n my-chain --dry-run
-  kubectl rollcall adopt -n my-chain --pause-rollouts
+  kubectl rollcall adopt -n my-chain
   kubectl rollcall adopt -n my-chain --dry-run -o yaml > network.yaml
   kubectl rollcall adopt -n my-chain --clusters east,west,north,south
   kubectl rollcall adopt -n my-chain --spare erin --operator-key erin=erin.mnemonic`,
@@ -87,8 +91,8 @@ it has only watched.`,
 	flags.StringSliceVar(&f.Spares, "spare", nil, "node without a stake that may be staked later, in the order of joining (repeatable)")
 	flags.BoolVar(&f.NoFollowers, "no-followers", false, "add no sentry, RPC node or seed, except those that --follower names")
 	flags.StringSliceVar(&f.Followers, "follower", nil, "node without a stake to add as a follower, even if it has another image (repeatable)")
-	flags.BoolVar(&f.PauseRollouts, "pause-rollouts", false,
-		"pause the rollouts of the nodes' StatefulSets, so that only roll deploys a new pod template")
+	flags.BoolVar(&f.pauseRollouts, "pause-rollouts", true,
+		"let only roll deploy a new pod template; with =false, Kubernetes restarts validators without a quorum check")
 	flags.StringArrayVar(&f.operatorKeys, "operator-key", nil,
 		"NAME=FILE with a validator's mnemonic or hex key, stored in a Secret that no pod mounts (repeatable)")
 	flags.StringVar(&f.Stake, "stake", "", "stake of later validators; by default the smallest self-delegation of the adopted validators")
@@ -149,7 +153,7 @@ func (f *adoptFlags) parse() (err error) {
 		return fault.New(fault.Config, "--selector is not a label selector").Because("%w", err).
 			WithAdvice("use the form app.kubernetes.io/name=pocketd")
 	}
-	f.RPCPort = int32(f.rpcPort)
+	f.RPCPort, f.AutomaticRollouts = int32(f.rpcPort), !f.pauseRollouts
 	f.Stake = strings.TrimSpace(f.Stake)
 	f.ChainOptions = map[string]string{}
 	f.OperatorKeys = map[string]keys.Secret{}
@@ -211,9 +215,6 @@ func (f *adoptFlags) printAndApply(cmd *cobra.Command, proposal *adopt.Proposal)
 		out = cmd.ErrOrStderr()
 	}
 	changes := proposal.Changes()
-	if f.PauseRollouts && proposal.DescribeRolloutPause() != "" {
-		changes = append(changes, proposal.DescribeRolloutPause())
-	}
 	if err := writeAdoption(out, callerFromFlags(cmd), proposal, changes); err != nil {
 		return err
 	}
@@ -240,7 +241,7 @@ func (f *adoptFlags) printAndApply(cmd *cobra.Command, proposal *adopt.Proposal)
 	return f.output.encode(cmd.OutOrStdout(), manifestList{APIVersion: "v1", Kind: "List", Items: items})
 }
 
-func (f *adoptFlags) apply(cmd *cobra.Command, proposal *adopt.Proposal) (err error) {
+func (f *adoptFlags) apply(cmd *cobra.Command, proposal *adopt.Proposal) error {
 	if err := proposal.DryRun(cmd.Context()); err != nil {
 		return err
 	}
@@ -253,18 +254,7 @@ func (f *adoptFlags) apply(cmd *cobra.Command, proposal *adopt.Proposal) (err er
 			return fault.New(fault.Refused, "the adoption was not confirmed, so nothing was applied")
 		}
 	}
-	pauseRollouts := f.PauseRollouts
-	// Offer to pause the rollouts only on a terminal. A script that answers the first question does not expect a second question.
-	canAsk := !f.yes && isInteractive(cmd)
-	if !pauseRollouts && canAsk && proposal.DescribeRolloutPause() != "" {
-		if pauseRollouts, err = confirm(cmd, "Also "+proposal.DescribeRolloutPause()+"?"); err != nil {
-			return err
-		}
-	}
-	if err := proposal.Apply(cmd.Context()); err != nil || !pauseRollouts {
-		return err
-	}
-	return proposal.PauseRollouts(cmd.Context())
+	return proposal.Apply(cmd.Context())
 }
 
 // manifestList is the output of adopt in JSON and YAML. kubectl apply and kustomize accept it.

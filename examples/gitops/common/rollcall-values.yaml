@@ -3,9 +3,6 @@ image:
   repository: local.test/rollcall # the image of "make up"
 argo:
   enabled: false
-# Keeps Flux and Argo CD from reverting a change that a run depends on.
-gitopsGuard:
-  enabled: true
 resyncJob:
   enabled: true
 settings:

@@ -57,13 +57,13 @@ func TestNodesThatJoin(t *testing.T) {
 
 	job := theJob(t, all)
 	require.Empty(t, job.Spec.Template.Spec.InitContainers, "there is no genesis to make")
-	require.Equal(t, []corev1.EnvVar{{Name: "ROLLCALL_KEYS_ONLY", Value: "true"}}, job.Spec.Template.Spec.Containers[0].Env)
+	require.Equal(t, []corev1.EnvVar{{Name: "ROLLCALL_ROLE_BINDING", Value: "genesis"}, {Name: "ROLLCALL_KEYS_ONLY", Value: "true"}}, job.Spec.Template.Spec.Containers[0].Env)
 	require.Len(t, job.Spec.Template.Spec.Volumes, 1)
 
 	_, all = file(t, options(t))
 	job = theJob(t, all)
 	require.Len(t, job.Spec.Template.Spec.InitContainers, 4)
-	require.Len(t, job.Spec.Template.Spec.Containers[0].Env, 5)
+	require.Len(t, job.Spec.Template.Spec.Containers[0].Env, 6)
 	require.Len(t, job.Spec.Template.Spec.Volumes, 5)
 }
 

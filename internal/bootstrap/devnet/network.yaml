@@ -37,6 +37,7 @@ kind: ValidatorNetwork
 metadata:
   name: <name>
   namespace: <name>
+  annotations: !new {rollcall.dev/disposable: "true"}
 spec:
   validators: <validators>
   chain:
@@ -283,7 +284,7 @@ metadata:
   namespace: <name>
 automountServiceAccountToken: false
 ---
-# Permissions for the genesis Job: create the keys and the genesis, and start the nodes.
+# Permissions for the genesis Job: create the keys and the genesis, and start the nodes. The Job then deletes its RoleBinding.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -294,6 +295,7 @@ rules:
   - {apiGroups: [apps], resources: [statefulsets], resourceNames: <workloads>, verbs: [get, patch]}
   - {apiGroups: [""], resources: [configmaps], resourceNames: [chain-genesis], verbs: [get, update]}
   - {apiGroups: [""], resources: [persistentvolumeclaims], verbs: [list]}
+  - {apiGroups: [rbac.authorization.k8s.io], resources: [rolebindings], resourceNames: [genesis], verbs: [delete]}
   - {apiGroups: [""], resources: [secrets, configmaps], verbs: [create]}
   - apiGroups: [""]
     resources: [secrets]
@@ -409,6 +411,7 @@ spec:
             - !funded {name: ROLLCALL_GENESIS_ACCOUNTS, value: <fundedAccounts>}
             - !new {name: ROLLCALL_GENESIS_FEE, value: <genesisFee>}
             - !new {name: ROLLCALL_GENESIS_VOTING_PERIOD, value: <votingPeriod>}
+            - {name: ROLLCALL_ROLE_BINDING, value: genesis}
             - !existing {name: ROLLCALL_KEYS_ONLY, value: "true"}
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}

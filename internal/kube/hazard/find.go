@@ -115,21 +115,18 @@ func findIn(ctx context.Context, clients *kube.Clients, nodes []Node) Report {
 			scan.checkGitOpsSettings(ctx, node)
 		}
 	}
-	scan.checkGitOpsGuard(ctx)
 	return scan.Report
 }
 
 // search is the state of one call of Find.
 type search struct {
 	Report
-	clients                  *kube.Clients
-	nodes                    []Node
-	services                 []corev1.Service
-	configMaps               map[string]*corev1.ConfigMap        // a cache, by name
-	managers                 map[gitOpsOwner]*gitOpsOwnerObject  // a cache
-	schemas                  map[*gitOpsOwnerKind]*openAPISchema // a cache
-	needsGuard               bool                                // a GitOps tool applies a StatefulSet, so Rollcall's admission policy gitops-guard is needed
-	gitOpsCouldResetReplicas bool                                // a GitOps tool could reset the validators' replicas to the count in a manifest
+	clients    *kube.Clients
+	nodes      []Node
+	services   []corev1.Service
+	configMaps map[string]*corev1.ConfigMap        // a cache, by name
+	managers   map[gitOpsOwner]*gitOpsOwnerObject  // a cache
+	schemas    map[*gitOpsOwnerKind]*openAPISchema // a cache
 }
 
 func newSearch(c *kube.Clients, nodes []Node) *search {

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
@@ -28,14 +27,12 @@ const (
 	strategyPath = "/spec/updateStrategy"
 	replicasPath = "/spec/replicas"
 
-	// guardName is the name of the GitOps guard's policy binding; see checkGitOpsGuard.
-	guardName = "gitops-guard.rollcall.dev"
 	// gitOpsGuide is the document to which messages refer the user.
 	gitOpsGuide = "docs/guides/gitops.md"
 )
 
 // SelfHealAdvice is the advice for a StatefulSet in which a GitOps tool reverts Rollcall's changes.
-const SelfHealAdvice = "give the tool the settings of " + gitOpsGuide + ", and install the GitOps guard"
+const SelfHealAdvice = "give the tool the settings of " + gitOpsGuide
 
 // gitOpsOwner identifies the Argo CD Application, Flux Kustomization or Flux HelmRelease that applies an object.
 type gitOpsOwner struct {
@@ -107,7 +104,6 @@ func (s *search) checkGitOpsSettings(ctx context.Context, node Node) {
 		})
 		return
 	}
-	s.needsGuard = true
 	if owner.gitOpsOwnerKind == &argoApplication {
 		s.checkSyncOptions(owner, object, node)
 	}
@@ -119,35 +115,9 @@ func (s *search) checkGitOpsSettings(ctx context.Context, node Node) {
 	if node.IsFollower && workload.Replicas(node.StatefulSet) > 1 {
 		paths = []string{strategyPath}
 	}
-	scaledByRollcall := !node.IsFollower && workload.Replicas(node.StatefulSet) > 1
-	// A Helm upgrade disregards ignore rules, so no setting keeps a HelmRelease from resetting the replicas.
-	if scaledByRollcall &&
-		(owner.gitOpsOwnerKind == &helmRelease || len(owner.missingSettings(object.Spec, node.StatefulSet, []string{replicasPath})) > 0) {
-		s.gitOpsCouldResetReplicas = true
-	}
 	for _, missing := range owner.missingSettings(object.Spec, node.StatefulSet, paths) {
 		advice := s.adviceForField(ctx, owner.gitOpsOwnerKind, missing.requiredField, remedy.New("add to its spec: %s", missing.yaml))
 		s.add(Finding{Kind: GitOpsSelfHeal, Message: owner.String() + " " + missing.consequence, Advice: advice})
-	}
-}
-
-// checkGitOpsGuard reports a missing GitOps guard: Rollcall's ValidatingAdmissionPolicy. The policy rejects a GitOps
-// tool's unsafe changes of a StatefulSet. It is needed because no setting of Flux or Argo CD keeps the tool from
-// overwriting a pod template that Rollcall has set.
-func (s *search) checkGitOpsGuard(ctx context.Context) {
-	if !s.needsGuard {
-		return
-	}
-	_, err := s.clients.Kube.AdmissionregistrationV1().ValidatingAdmissionPolicyBindings().Get(ctx, guardName, metav1.GetOptions{})
-	switch {
-	case apierrors.IsNotFound(err):
-		s.add(Finding{
-			Kind: GitOpsSelfHeal, CanStopValidators: s.gitOpsCouldResetReplicas,
-			Message: "the GitOps guard is not installed, so a commit or a drift correction can stop a validator, or defeat a rollback or an upgrade",
-			Advice:  remedy.Text("add to the values of Rollcall's chart: gitopsGuard: {enabled: true}"),
-		})
-	case err != nil:
-		s.addUnchecked(GitOpsSelfHeal, "cannot check that the GitOps guard is installed: %v", err)
 	}
 }
 

@@ -9,7 +9,6 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-	admissionv1 "k8s.io/api/admissionregistration/v1"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -36,9 +35,6 @@ func adviceForExample(t *testing.T, tool, removed string) string {
 		files, ofChart = []string{"cluster/chain.yaml"}, "annotations: {argocd.argoproj.io/tracking-id: 'chain:apps/StatefulSet:ns/x'}"
 		ofManifest = ofChart
 		typed = append(typed, parse[corev1.ConfigMap](t, read("health.yaml")+"metadata: {name: argocd-cm, namespace: argocd}"))
-	}
-	if strings.Contains(read("rollcall/values.yaml"), "gitopsGuard:\n  enabled: true") {
-		typed = append(typed, &admissionv1.ValidatingAdmissionPolicyBinding{ObjectMeta: metav1.ObjectMeta{Name: guardName}})
 	}
 	for _, name := range files {
 		custom = append(custom, parse[unstructured.Unstructured](t, read(name)))
@@ -80,7 +76,6 @@ func TestEachSettingThatIsRemovedFromAnExampleIsNamed(t *testing.T) {
 			`- .*HelmRelease, name.*`:       "healthChecks: {apiVersion: helm.toolkit.fluxcd.io/v2, kind: HelmRelease, name: chain",
 			`dependsOn: .*`:                 "dependsOn: [{name: nodes}]",
 			`(?s)  healthCheckExprs:.*`:     "healthCheckExprs for StatefulSet",
-			`gitopsGuard:`:                  "gitopsGuard: {enabled: true}",
 			`templates: roll`:               "drift: {templates: roll}",
 		},
 		"argocd": {
@@ -92,7 +87,6 @@ func TestEachSettingThatIsRemovedFromAnExampleIsNamed(t *testing.T) {
 			`refresh: true`:                 "retry: {limit: -1, refresh: true}",
 			`_ValidatorNetwork`:             "resource.customizations.health.rollcall.dev_ValidatorNetwork",
 			`_StatefulSet`:                  "resource.customizations.health.apps_StatefulSet",
-			`gitopsGuard:`:                  "gitopsGuard: {enabled: true}",
 		},
 	} {
 		require.Empty(t, adviceForExample(t, tool, ""), tool)
@@ -107,12 +101,12 @@ func TestAnUnreadableToolIsNoFinding(t *testing.T) {
 	t.Parallel()
 	set := parallelSet(t, "{containers: [{name: node}]}")
 	set.Labels = map[string]string{"helm.toolkit.fluxcd.io/name": "chain"}
-	clients := fakeCluster(nil, "get validatingadmissionpolicybindings")
+	clients := fakeCluster(nil)
 	clients.Dynamic = dynamicfake.NewSimpleDynamicClientWithCustomListKinds(runtime.NewScheme(),
 		map[schema.GroupVersionResource]string{helmRelease.resource: "HelmReleaseList"})
 	r := Find(t.Context(), clients, nodesOf(set))
 	require.Empty(t, r.Findings)
-	require.Len(t, r.Unchecked, 2)
+	require.Len(t, r.Unchecked, 1)
 }
 
 func TestSyncOptionsThatBypassAnApplyAreNamed(t *testing.T) {

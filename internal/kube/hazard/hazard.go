@@ -45,15 +45,6 @@ func FindUnpausedRollout(set *appsv1.StatefulSet) (Finding, bool) {
 	if r := strategy.RollingUpdate; r != nil && ptr.Deref(r.Partition, 0) >= max(ptr.Deref(set.Spec.Replicas, 1), 1) {
 		return Finding{}, false
 	}
-	// The usual advice is to set the partition. But a GitOps tool may render the manifest from a Helm chart that offers
-	// no way to set it. So advise spec.drift.templates of the ValidatorNetwork instead, with which Rollcall pauses the
-	// rollout itself.
-	if fieldmanager.GitOpsTool(set) != "" && metav1.GetControllerOf(set) == nil {
-		return Finding{
-			Message: DescribeUnpausedRollout([]string{set.Name}),
-			Advice:  remedy.New("%s; reconcile then pauses the rollout", driftTemplatesAdvice),
-		}, true
-	}
 	return Finding{
 		Message: DescribeUnpausedRollout([]string{set.Name}),
 		Advice:  edit.Patch("StatefulSet", set, `{"spec":{"updateStrategy":{"type":"RollingUpdate","rollingUpdate":{"partition":1000}}}}`).Advice(),
@@ -68,11 +59,8 @@ func DescribeUnpausedRollout(sets []string) string {
 	return fmt.Sprintf("a change of the pod templates of StatefulSets %s restarts their pods without a quorum check", strings.Join(sets, ", "))
 }
 
-// CanPauseRollout reports whether Rollcall can pause a StatefulSet's rollout permanently. It cannot if a Kubernetes
-// operator or a GitOps tool may revert the partition.
-func CanPauseRollout(set *appsv1.StatefulSet) bool {
-	return metav1.GetControllerOf(set) == nil && fieldmanager.GitOpsTool(set) == ""
-}
+// CanPauseRollout reports whether Rollcall can pause a StatefulSet's rollout. A Kubernetes operator would revert that.
+func CanPauseRollout(set *appsv1.StatefulSet) bool { return metav1.GetControllerOf(set) == nil }
 
 // FindVolumeDeletionRisk returns a finding if a PersistentVolumeClaim would be deleted together with the validator's
 // workload. set is nil for a workload that is not a StatefulSet. The data survives if the volume's reclaim policy is

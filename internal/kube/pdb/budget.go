@@ -1,6 +1,8 @@
 package pdb
 
 import (
+	"time"
+
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/intstr"
 )
@@ -15,4 +17,6 @@ type Budget struct {
 	Cluster string
 	// ExpectedPods is the budget's status.expectedPods. It may include pods that are not validators.
 	ExpectedPods int
+	// ClosedFor is how long the guard has kept the budget closed.
+	ClosedFor time.Duration
 }

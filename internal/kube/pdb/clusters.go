@@ -1,12 +1,10 @@
 package pdb
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
-
-	policyv1 "k8s.io/api/policy/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/rollcall-dev/rollcall/internal/concurrent"
 )
@@ -31,44 +29,51 @@ func (g Guard) forCluster(cluster string) Guard {
 // visitor reads or writes the named budget, in the cluster on which g acts.
 type visitor func(g Guard, name string) (*budgetState, error)
 
-// visitAllClusters calls visitBudget for each budget of each cluster, and returns the results. Clusters are visited
-// concurrently, so an unresponsive cluster does not delay the others.
-func (g Guard) visitAllClusters(visitBudget visitor) (all []*budgetState, errs []error) {
+// visitAllClusters calls visitBudget for each guarded budget of each cluster, and returns the results. Clusters are
+// visited concurrently, so an unresponsive cluster does not delay the others. With maintain, it first updates Rollcall's
+// own budgets.
+func (g Guard) visitAllClusters(ctx context.Context, maintain bool, visitBudget visitor) (all []*budgetState, errs []error) {
 	if len(g.Clusters) == 0 {
-		return g.visitOneCluster(visitBudget)
+		return g.visitOneCluster(ctx, maintain, visitBudget)
 	}
 	found, failed := make([][]*budgetState, len(g.Clusters)), make([][]error, len(g.Clusters))
 	concurrent.Each(g.Clusters, len(g.Clusters), func(i int, c Cluster) {
-		found[i], failed[i] = g.forCluster(c.Name).visitOneCluster(visitBudget)
+		found[i], failed[i] = g.forCluster(c.Name).visitOneCluster(ctx, maintain, visitBudget)
 	})
 	for i, c := range g.Clusters {
 		for _, err := range failed[i] {
-			// Two kinds of errors are ignored:
-			//   - any error in a cluster without validators
-			//   - a missing budget, if another of the budgets was found in the same cluster
-			if !c.HasNoValidators && (len(found[i]) == 0 || !errors.Is(err, errMissing)) {
+			if !c.HasNoValidators {
 				errs = append(errs, fmt.Errorf("cluster %s: %w", c.Name, err))
 			}
 		}
 	}
-	all = slices.Concat(found...)
-	// Each budget must exist in at least one cluster.
-	for _, name := range g.Budgets {
-		if len(errs) == 0 && !slices.ContainsFunc(all, func(b *budgetState) bool { return b.Name == name }) {
-			errs = append(errs, g.wrapAPIError(apierrors.NewNotFound(policyv1.Resource("poddisruptionbudgets"), name), "get", name))
-		}
-	}
-	return all, errs
+	return slices.Concat(found...), errs
 }
 
-// visitOneCluster calls visitBudget for each budget in the cluster on which g acts.
-func (g Guard) visitOneCluster(visitBudget visitor) (all []*budgetState, errs []error) {
-	for _, name := range g.Budgets {
-		if b, err := visitBudget(g, name); err != nil {
+// visitOneCluster is visitAllClusters for the cluster on which g acts.
+func (g Guard) visitOneCluster(ctx context.Context, maintain bool, visitBudget visitor) (all []*budgetState, errs []error) {
+	coverage, err := ReadCoverage(ctx, g.Clients, g.Network)
+	if err != nil {
+		return nil, []error{err}
+	}
+	note := func(err error) {
+		if err != nil && !errors.Is(err, errMissing) {
 			errs = append(errs, err)
-		} else {
+		}
+	}
+	if maintain {
+		note(coverage.Ensure(ctx, g.HasAllPods))
+	}
+	for _, name := range coverage.abandoned {
+		_, err := g.write(ctx, name, nil, func(*budgetState) *closedRecord { return nil })
+		note(err)
+	}
+	for _, name := range coverage.Guarded {
+		b, err := visitBudget(g, name)
+		if err == nil {
 			all = append(all, b)
 		}
+		note(err)
 	}
 	return all, errs
 }

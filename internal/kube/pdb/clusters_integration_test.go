@@ -35,7 +35,7 @@ func newMembers(t *testing.T) members {
 // process returns the guard of a process in the cluster own, which calls patched after each of its writes.
 func (m members) process(t *testing.T, own, lost string, patched func()) pdb.Guard {
 	t.Helper()
-	g, clients := pdb.Guard{Budgets: []string{"validator"}, Log: slog.New(slog.DiscardHandler), Now: func() time.Time { return time.Unix(1, 0) }}, map[string]*kube.Clients{}
+	g, clients := pdb.Guard{Network: onePod(), Log: slog.New(slog.DiscardHandler), Now: func() time.Time { return time.Unix(1, 0) }}, map[string]*kube.Clients{}
 	for _, name := range slices.Sorted(maps.Keys(m)) {
 		g.Clusters = append(g.Clusters, pdb.Cluster{Name: name})
 		clients[name] = m[name].Clients(t, "guard", func(c *rest.Config) {
@@ -103,18 +103,4 @@ func TestTheBudgetOfALostClusterCountsAsOpenUntilItsValidatorsAreReplaced(t *tes
 	g.Clusters[0].HasNoValidators = true
 	reconcile(t, g, tolerating(1))
 	require.ElementsMatch(t, []string{"a", "b"}, m.open(t))
-}
-
-func TestABudgetMustExistInSomeClusterAndEachClusterNeedsOne(t *testing.T) {
-	t.Parallel()
-	m := newMembers(t)
-	g := m.process(t, "a", "", func() {})
-	g.Budgets = []string{"validator", "bob"}
-	_, err := g.Open(t.Context(), tolerating(1))
-	require.ErrorContains(t, err, "/bob does not exist")
-	require.NoError(t, m["b"].apply(t, "bob", "maxUnavailable: 1"))
-	reconcile(t, g, tolerating(1))
-	g.Budgets = []string{"bob"}
-	_, err = g.Open(t.Context(), tolerating(1))
-	require.ErrorContains(t, err, "cluster c: PodDisruptionBudget")
 }

@@ -3,7 +3,7 @@
 //
 // The package closes a budget by changing it to allow no eviction, and opens it by restoring the original setting. That
 // setting is stored in an annotation, so any later process can restore it exactly. It is restored immediately if a user
-// disables the guard for the budget (see GuardSwitchAnnotation).
+// disables the guard for the budget (see v1alpha1.DrainGuardAnnotation).
 //
 // Several budgets are open at the same time only if the chain can tolerate an eviction under each of them at once.
 // Otherwise they take turns. This rule holds even if several Rollcall processes run concurrently. The package cannot
@@ -15,6 +15,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"log/slog"
 	"reflect"
 	"slices"
@@ -27,20 +28,16 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/utils/ptr"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// Annotations of a PodDisruptionBudget.
-const (
-	// GuardSwitchAnnotation lets a user disable the guard for a budget, with the value "off".
-	GuardSwitchAnnotation = "rollcall.dev/guard"
-	// ClosureAnnotation exists while the guard keeps a budget closed. It stores the original setting, the reason and the
-	// time.
-	ClosureAnnotation = "rollcall.dev/held"
-)
+// ClosureAnnotation exists while the guard keeps a budget closed. It stores the original setting, the reason, the time,
+// and the command with which a user opens the budget.
+const ClosureAnnotation = "rollcall.dev/held"
 
 // setting is the disruption limit of a budget. Kubernetes accepts at most one of the two fields.
 type setting struct {
@@ -75,6 +72,9 @@ type closedRecord struct {
 	QueuedAt time.Time `json:"queued,omitzero"`
 	// OpenerID is the random ID of the call of Open that is about to open the budget. Any other write removes it.
 	OpenerID string `json:"claim,omitempty"`
+	Network  string `json:"network,omitempty"`
+	// Command opens the budget and disables its guard. It works without Rollcall.
+	Command string `json:"toOpen,omitempty"`
 }
 
 func (h *closedRecord) encode() string {
@@ -85,9 +85,11 @@ func (h *closedRecord) encode() string {
 // Guard closes and opens a set of PodDisruptionBudgets.
 type Guard struct {
 	Clients *kube.Clients
-	Budgets []string // names
-	Log     *slog.Logger
-	Now     func() time.Time
+	Network *v1alpha1.ValidatorNetwork
+	// HasAllPods lets Open update Rollcall's own budgets; see Coverage.Ensure.
+	HasAllPods bool
+	Log        *slog.Logger
+	Now        func() time.Time
 	// Clusters are the clusters to search for the budgets. If it is empty, all budgets are in the cluster of Clients.
 	Clusters []Cluster
 
@@ -97,7 +99,7 @@ type Guard struct {
 // Close closes every budget, and records the reason. It returns the earliest time at which any of the budgets was
 // closed, and all errors joined.
 func (g Guard) Close(ctx context.Context, reason string) (earliestClosedAt time.Time, err error) {
-	all, errs := g.visitAllClusters(func(g Guard, name string) (*budgetState, error) {
+	all, errs := g.visitAllClusters(ctx, false, func(g Guard, name string) (*budgetState, error) {
 		return g.write(ctx, name, nil, g.decideToClose(reason))
 	})
 	results := writeResults{errs: errs}
@@ -114,7 +116,7 @@ type budgetState struct {
 	original Budget
 }
 
-func (b *budgetState) isGuardOff() bool { return b.Annotations[GuardSwitchAnnotation] == "off" }
+func (b *budgetState) isGuardOff() bool { return b.Annotations[v1alpha1.DrainGuardAnnotation] == "off" }
 
 // writeResults collects the results of writes.
 type writeResults struct {
@@ -148,20 +150,39 @@ func (g Guard) read(ctx context.Context, name string) (*budgetState, error) {
 		return nil, err
 	}
 	original := originalSetting(object, record)
-	return &budgetState{
-		object, record,
-		Budget{
-			Name: name, Cluster: g.cluster, Selector: selector, MinAvailable: original.MinAvailable,
-			MaxUnavailable: original.MaxUnavailable, ExpectedPods: int(object.Status.ExpectedPods),
-		},
-	}, nil
+	budget := Budget{
+		Name: name, Cluster: g.cluster, Selector: selector, MinAvailable: original.MinAvailable,
+		MaxUnavailable: original.MaxUnavailable, ExpectedPods: int(object.Status.ExpectedPods),
+	}
+	if record != nil {
+		budget.ClosedFor = g.Now().Sub(record.ClosedAt)
+	}
+	return &budgetState{object, record, budget}, nil
 }
 
 // decideToClose returns a decide function for write that closes a budget with a reason.
 func (g Guard) decideToClose(reason string) func(*budgetState) *closedRecord {
 	return func(b *budgetState) *closedRecord {
-		return nextClosure(b.PodDisruptionBudget, b.closure, reason, g.Now())
+		next := nextClosure(b.PodDisruptionBudget, b.closure, reason, g.Now())
+		if next != nil {
+			next.Network, next.Command = g.Network.Name, openCommand(b.PodDisruptionBudget, next.setting)
+		}
+		return next
 	}
+}
+
+// openCommand returns the command that restores a closed budget's setting. Its patch is YAML, which needs no escapes in the annotation.
+func openCommand(object *policyv1.PodDisruptionBudget, original setting) string {
+	field, value := "maxUnavailable", original.MaxUnavailable
+	if original.MinAvailable != nil {
+		field, value = "minAvailable", original.MinAvailable
+	}
+	limit := "null"
+	if value != nil {
+		limit = value.String()
+	}
+	return fmt.Sprintf("kubectl -n %s patch pdb %s --type=merge -p '{metadata: {annotations: {%s: null, %s: !!str off}}, spec: {%s: %s}}'",
+		object.Namespace, object.Name, ClosureAnnotation, v1alpha1.DrainGuardAnnotation, field, limit)
 }
 
 // maxWriteAttempts bounds the retries after conflicts with the disruption controller, which also writes the budget.
@@ -240,7 +261,7 @@ func originalSetting(object *policyv1.PodDisruptionBudget, recorded *closedRecor
 // original setting. A budget whose original setting allows no eviction needs no closure.
 func nextClosure(object *policyv1.PodDisruptionBudget, before *closedRecord, reason string, now time.Time) *closedRecord {
 	original := originalSetting(object, before)
-	if reason == "" || object.Annotations[GuardSwitchAnnotation] == "off" || original.equals(original.closed()) {
+	if reason == "" || object.Annotations[v1alpha1.DrainGuardAnnotation] == "off" || original.equals(original.closed()) {
 		return nil
 	}
 	next := &closedRecord{setting: original, Reason: reason, ClosedAt: now.UTC().Truncate(time.Second)}
@@ -273,7 +294,8 @@ func patchFor(object *policyv1.PodDisruptionBudget, before, after *closedRecord)
 			"spec":     {"minAvailable": desired.MinAvailable, "maxUnavailable": desired.MaxUnavailable},
 		}
 	}
-	if after != nil {
+	// A budget that takes turns is closed most of the time, and would never accept a server-side apply of its manifest.
+	if after != nil && after.QueuedAt.IsZero() {
 		return nil
 	}
 	return releaseOwnershipPatch(object)
@@ -295,7 +317,7 @@ func releaseOwnershipPatch(object *policyv1.PodDisruptionBudget) map[string]map[
 	return map[string]map[string]any{"metadata": {"managedFields": fields}}
 }
 
-// errMissing is wrapped by the error for a budget that does not exist.
+// errMissing is wrapped by the error for a budget that was deleted after it was listed.
 var errMissing = errors.New("does not exist")
 
 // wrapAPIError adds advice to an error of the API server.
@@ -305,11 +327,7 @@ func (g Guard) wrapAPIError(err error, verb, name string) error {
 		return fault.New(fault.Config, "%s PodDisruptionBudget %s/%s: %w", verb, g.Clients.Namespace, name, err).
 			WithAdvice("renew the member's credentials and permissions: %s, then %s", remedy.AddCluster(g.cluster), remedy.ApplyRBAC())
 	case apierrors.IsNotFound(err):
-		return fault.New(fault.Config, "PodDisruptionBudget %s/%s %w", g.Clients.Namespace, name, errMissing).
-			WithAdvice("set ROLLCALL_GUARD to the validators' PodDisruptionBudgets (%s), or create one", remedy.Kubectl("get pdb"))
-	case apierrors.IsForbidden(err) && kube.AdmissionAdvice(err.Error()).IsEmpty():
-		return fault.New(fault.Config, "%s PodDisruptionBudget %s/%s: %w", verb, g.Clients.Namespace, name, err).
-			WithAdvice("add the budget to the Role rollcall-guard (manifests/components/drain-guard)")
+		return fault.New(fault.Transient, "PodDisruptionBudget %s/%s %w", g.Clients.Namespace, name, errMissing)
 	}
 	return kube.WrapAPIError(err, verb, "poddisruptionbudgets.policy", g.Clients.Namespace, name)
 }

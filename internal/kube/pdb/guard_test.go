@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/utils/ptr"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
@@ -77,10 +78,10 @@ func TestWhatTheOwnerSaysMeanwhileCounts(t *testing.T) {
 	b.Spec.MaxUnavailable = ptr.To(intstr.FromInt32(2))
 	require.True(t, step(t, b, "a run is at work", 2))
 	require.EqualValues(t, 0, b.Spec.MaxUnavailable.IntVal)
-	b.Annotations[GuardSwitchAnnotation] = "off"
+	b.Annotations[v1alpha1.DrainGuardAnnotation] = "off"
 	require.True(t, step(t, b, "a run is at work", 3))
 	require.EqualValues(t, 2, b.Spec.MaxUnavailable.IntVal)
-	require.Equal(t, map[string]string{GuardSwitchAnnotation: "off"}, b.Annotations)
+	require.Equal(t, map[string]string{v1alpha1.DrainGuardAnnotation: "off"}, b.Annotations)
 	require.False(t, step(t, b, "a run is at work", 4))
 }
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -17,25 +18,44 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/rest"
-	"sigs.k8s.io/yaml"
 
-	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/kube/pdb"
+	"github.com/rollcall-dev/rollcall/internal/rbac"
 	"github.com/rollcall-dev/rollcall/test/kubetest"
 )
 
 func TestMain(m *testing.M) { os.Exit(kubetest.Main(m)) }
 
-// site is a namespace where the watcher's account has the rights of the component drain-guard.
+// site is a namespace where the watcher's account has its permissions.
 type site struct{ kubetest.Site }
 
+// newSite returns a site with the pod of onePod.
 func newSite(t *testing.T) site {
 	t.Helper()
 	s := site{kubetest.NewSite(t)}
-	raw, err := os.ReadFile("../../../manifests/components/drain-guard/rbac.yaml")
+	s.allowWatcher(t)
+	_, err := s.Admin().CoreV1().Pods(s.NS).Create(t.Context(), &corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{Name: "node", Labels: map[string]string{"app": "validator"}},
+		Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "node", Image: "chain"}}},
+	}, metav1.CreateOptions{})
 	require.NoError(t, err)
-	role := &rbacv1.Role{}
-	require.NoError(t, yaml.Unmarshal(raw, role)) // the first document
+	return s
+}
+
+func onePod() *v1alpha1.ValidatorNetwork {
+	n := &v1alpha1.ValidatorNetwork{ObjectMeta: metav1.ObjectMeta{Name: "chain"}}
+	n.Spec.Workload = v1alpha1.WorkloadSpec{Names: []string{"node"}, Nodes: []v1alpha1.NodeSpec{{Name: "node", Pod: "node"}}}
+	return n
+}
+
+func (s site) allowWatcher(t *testing.T) {
+	t.Helper()
+	watcher, err := rbac.ReadManifest("components/watcher")
+	require.NoError(t, err)
+	shared, err := rbac.SharedRules()
+	require.NoError(t, err)
+	role := &rbacv1.Role{ObjectMeta: metav1.ObjectMeta{Name: "watcher"}, Rules: append(shared, watcher.Roles["rollcall-watch"]...)}
 	_, err = s.Admin().RbacV1().Roles(s.NS).Create(t.Context(), role, metav1.CreateOptions{})
 	require.NoError(t, err)
 	_, err = s.Admin().RbacV1().RoleBindings(s.NS).Create(t.Context(), &rbacv1.RoleBinding{
@@ -43,7 +63,6 @@ func newSite(t *testing.T) site {
 		Subjects: []rbacv1.Subject{{Kind: rbacv1.ServiceAccountKind, Name: "rollcall-watch", Namespace: s.NS}},
 	}, metav1.CreateOptions{})
 	require.NoError(t, err)
-	return s
 }
 
 // apply applies a budget as kubectl apply --server-side does, without force.
@@ -63,19 +82,19 @@ func (s site) get(t *testing.T, name string) *policyv1.PodDisruptionBudget {
 }
 
 // guard is the guard as the watcher's account runs it.
-func (s site) guard(t *testing.T, names ...string) pdb.Guard {
+func (s site) guard(t *testing.T) pdb.Guard {
 	t.Helper()
 	asWatcher := func(c *rest.Config) { c.Impersonate.UserName = "system:serviceaccount:" + s.NS + ":rollcall-watch" }
-	return pdb.Guard{Clients: s.Clients(t, "guard", asWatcher), Budgets: names, Log: slog.New(slog.DiscardHandler), Now: time.Now}
+	return pdb.Guard{Clients: s.Clients(t, "guard", asWatcher), Network: onePod(), Log: slog.New(slog.DiscardHandler), Now: time.Now}
 }
 
 // set closes the budgets for a reason, or opens them when there is none.
-func (s site) set(t *testing.T, why string, names ...string) (since time.Time, err error) {
+func (s site) set(t *testing.T, why string) (since time.Time, err error) {
 	t.Helper()
 	if why != "" {
-		return s.guard(t, names...).Close(t.Context(), why)
+		return s.guard(t).Close(t.Context(), why)
 	}
-	return s.guard(t, names...).Open(t.Context(), func(context.Context) pdb.SafetyCheck {
+	return s.guard(t).Open(t.Context(), func(context.Context) pdb.SafetyCheck {
 		return func(open ...pdb.Budget) string {
 			for _, b := range open {
 				require.True(t, b.Selector.Matches(labels.Set{"app": "validator"}))
@@ -95,7 +114,7 @@ func TestABudgetIsClosedAndGetsItsSettingBack(t *testing.T) {
 			require.NoError(t, s.apply(t, "validator", own))
 			before := s.get(t, "validator")
 			asked := time.Now().Truncate(time.Second)
-			since, err := s.set(t, "a run is at work", "validator")
+			since, err := s.set(t, "a run is at work")
 			require.NoError(t, err)
 			require.WithinRange(t, since, asked, time.Now())
 			closed := s.get(t, "validator")
@@ -104,30 +123,15 @@ func TestABudgetIsClosedAndGetsItsSettingBack(t *testing.T) {
 			err = s.apply(t, "validator", own)
 			require.True(t, apierrors.IsConflict(err), "a manifest can't open it unawares: %v", err)
 
-			since, err = s.set(t, "", "validator")
+			since, err = s.set(t, "")
 			require.NoError(t, err)
 			require.Zero(t, since)
 			after := s.get(t, "validator")
 			require.Equal(t, before.Spec, after.Spec)
 			require.Empty(t, after.Annotations)
 			require.NoError(t, s.apply(t, "validator", change), "its owner may change it without force")
-			_, err = s.set(t, "", "validator")
+			_, err = s.set(t, "")
 			require.NoError(t, err)
 		})
 	}
-}
-
-func TestABudgetThatCantBeGuardedIsNamed(t *testing.T) {
-	t.Parallel()
-	s := newSite(t)
-	require.NoError(t, s.apply(t, "validator", "maxUnavailable: 1"))
-	require.NoError(t, s.apply(t, "other", "maxUnavailable: 1"))
-	since, err := s.set(t, "a run is at work", "other", "validator")
-	require.NotZero(t, since, "the others are guarded all the same")
-	require.True(t, fault.HasCode(err, fault.Config))
-	require.ErrorContains(t, err, "add the budget to the Role rollcall-guard")
-
-	require.NoError(t, s.Admin().PolicyV1().PodDisruptionBudgets(s.NS).Delete(t.Context(), "validator", metav1.DeleteOptions{}))
-	_, err = s.set(t, "", "validator")
-	require.ErrorContains(t, err, "PodDisruptionBudget "+s.NS+"/validator does not exist; set ROLLCALL_GUARD to the validators' PodDisruptionBudgets")
 }

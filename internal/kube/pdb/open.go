@@ -37,7 +37,7 @@ const (
 // Of two concurrent calls, at least one therefore notices the other. This needs no common API server, so it also works
 // across clusters.
 func (g Guard) Open(ctx context.Context, observe func(context.Context) SafetyCheck) (earliestClosedAt time.Time, err error) {
-	all, errs := g.visitAllClusters(func(g Guard, name string) (*budgetState, error) { return g.read(ctx, name) })
+	all, errs := g.visitAllClusters(ctx, true, func(g Guard, name string) (*budgetState, error) { return g.read(ctx, name) })
 	results := writeResults{errs: errs}
 	toOpen, reasonsToClose := chooseOpenBudgets(all, observe(ctx), g.Now())
 	claim, claimed := rand.Text(), false

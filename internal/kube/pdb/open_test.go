@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -15,19 +16,29 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 	k8stesting "k8s.io/client-go/testing"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/kube"
+)
+
+// Both budgets cover the only pod of the network.
+var (
+	names   = []string{"alice", "bob"}
+	pod     = &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "node", Namespace: "ns"}, Spec: corev1.PodSpec{Containers: []corev1.Container{{}}}}
+	network = &v1alpha1.ValidatorNetwork{Spec: v1alpha1.ValidatorNetworkSpec{
+		Workload: v1alpha1.WorkloadSpec{Names: []string{"node"}, Nodes: []v1alpha1.NodeSpec{{Name: "node", Pod: "node"}}},
+	}}
 )
 
 // The API server is a fake: a real disruption controller would remove the eviction's entry at a
 // moment of its own.
 func TestTheNextTurnWaitsForAnEvictionThatWasGranted(t *testing.T) {
 	t.Parallel()
-	client, now := fake.NewClientset(), time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+	client, now := fake.NewClientset(pod), time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	budgets := client.PolicyV1().PodDisruptionBudgets("ns")
-	g := Guard{Clients: &kube.Clients{Kube: client, Namespace: "ns"}, Budgets: []string{"alice", "bob"}, Log: slog.New(slog.DiscardHandler), Now: func() time.Time { return now }}
-	for _, name := range g.Budgets {
+	g := Guard{Clients: &kube.Clients{Kube: client, Namespace: "ns"}, Network: network, Log: slog.New(slog.DiscardHandler), Now: func() time.Time { return now }}
+	for _, name := range names {
 		_, err := budgets.Create(t.Context(), &policyv1.PodDisruptionBudget{
-			ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: policyv1.PodDisruptionBudgetSpec{MaxUnavailable: new(intstr.FromInt32(1))},
+			ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: policyv1.PodDisruptionBudgetSpec{Selector: &metav1.LabelSelector{}, MaxUnavailable: new(intstr.FromInt32(1))},
 		}, metav1.CreateOptions{})
 		require.NoError(t, err)
 	}
@@ -46,7 +57,7 @@ func TestTheNextTurnWaitsForAnEvictionThatWasGranted(t *testing.T) {
 		now = now.Add(turnDuration)
 		_, err = g.Open(t.Context(), func(context.Context) SafetyCheck { return oneAtATime })
 		require.NoError(t, err)
-		for _, name := range g.Budgets {
+		for _, name := range names {
 			b, err := g.read(t.Context(), name)
 			require.NoError(t, err)
 			if b.Spec.MaxUnavailable.IntValue() > 0 {
@@ -62,23 +73,20 @@ func TestTheNextTurnWaitsForAnEvictionThatWasGranted(t *testing.T) {
 
 func TestABudgetDoesNotStayOpenBesideOneThatCannotBeRead(t *testing.T) {
 	t.Parallel()
-	client := fake.NewClientset(&policyv1.PodDisruptionBudget{
-		ObjectMeta: metav1.ObjectMeta{Name: "alice", Namespace: "ns"}, Spec: policyv1.PodDisruptionBudgetSpec{MaxUnavailable: new(intstr.FromInt32(1))},
-	})
-	g := Guard{Clients: &kube.Clients{Kube: client, Namespace: "ns"}, Budgets: []string{"alice", "bob"}, Log: slog.New(slog.DiscardHandler), Now: time.Now}
-	aliceAfterOpen := func() *budgetState {
-		_, err := g.Open(t.Context(), func(context.Context) SafetyCheck { return func(...Budget) string { return "" } })
-		require.Error(t, err)
-		alice, err := g.read(t.Context(), "alice")
-		require.NoError(t, err)
-		return alice
+	client := fake.NewClientset(pod)
+	for _, name := range names {
+		require.NoError(t, client.Tracker().Add(&policyv1.PodDisruptionBudget{
+			ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: "ns"}, Spec: policyv1.PodDisruptionBudgetSpec{Selector: &metav1.LabelSelector{}, MaxUnavailable: new(intstr.FromInt32(1))},
+		}))
 	}
-	require.Nil(t, aliceAfterOpen().closure, "a budget that does not exist allows no eviction of its own")
-
 	client.PrependReactor("get", "poddisruptionbudgets", func(a k8stesting.Action) (bool, runtime.Object, error) {
 		return a.(k8stesting.GetAction).GetName() == "bob", nil, apierrors.NewServiceUnavailable("etcd has no leader")
 	})
-	alice := aliceAfterOpen()
+	g := Guard{Clients: &kube.Clients{Kube: client, Namespace: "ns"}, Network: network, Log: slog.New(slog.DiscardHandler), Now: time.Now}
+	_, err := g.Open(t.Context(), func(context.Context) SafetyCheck { return func(...Budget) string { return "" } })
+	require.ErrorContains(t, err, "etcd has no leader")
+	alice, err := g.read(t.Context(), "alice")
+	require.NoError(t, err)
 	require.NotNil(t, alice.closure)
 	require.Equal(t, reasonUnknownBudget, alice.closure.Reason)
 }

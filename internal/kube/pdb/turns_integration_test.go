@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/rest"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/kube/pdb"
 )
 
@@ -53,7 +54,7 @@ func (f *fleet) process(t *testing.T, patched func()) pdb.Guard {
 			})
 		})
 	}
-	return pdb.Guard{Clients: f.Clients(t, "guard", intercept), Budgets: validators, Log: slog.New(slog.DiscardHandler), Now: func() time.Time { return f.now }}
+	return pdb.Guard{Clients: f.Clients(t, "guard", intercept), Network: onePod(), Log: slog.New(slog.DiscardHandler), Now: func() time.Time { return f.now }}
 }
 
 // open returns the budgets that allow an eviction.
@@ -149,7 +150,7 @@ func TestABudgetWithoutItsGuardUsesUpTheMargin(t *testing.T) {
 	f := newFleet(t)
 	g := f.process(t, func() {})
 	reconcile(t, g, tolerating(1))
-	off := `{"metadata":{"annotations":{"` + pdb.GuardSwitchAnnotation + `":"off"}}}`
+	off := `{"metadata":{"annotations":{"` + v1alpha1.DrainGuardAnnotation + `":"off"}}}`
 	_, err := f.Admin().PolicyV1().PodDisruptionBudgets(f.NS).Patch(t.Context(), "erin", types.MergePatchType, []byte(off), metav1.PatchOptions{})
 	require.NoError(t, err)
 	reconcile(t, g, tolerating(1))

@@ -91,7 +91,7 @@ func (w commonWorkloads) listInCluster(ctx context.Context, cluster string, stat
 	}
 	clients := w.client.ForCluster(cluster)
 	// List all pods, because the pods of separate Helm releases have no label in common.
-	pods := podList(func(visit func(*corev1.Pod)) error { return eachPod(ctx, clients, "", visit) })
+	pods := podList(func(visit func(*corev1.Pod)) error { return EachPod(ctx, clients, "", visit) })
 	// Requests to a remote cluster are slow, so list its pods and its workloads concurrently.
 	if clients != w.client {
 		pods = pods.prefetch()

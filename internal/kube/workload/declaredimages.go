@@ -41,7 +41,7 @@ func (d *declaredImageRestorer) restore(ctx context.Context, clients *kube.Clien
 				return err
 			}
 		}
-		// Pods with equal containers share one slice (see eachPod), so clone it. The chain node's container is the
+		// Pods with equal containers share one slice (see EachPod), so clone it. The chain node's container is the
 		// first.
 		if image != "" {
 			state.Pod.Spec.Containers = slices.Clone(state.Pod.Spec.Containers)

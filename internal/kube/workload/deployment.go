@@ -106,7 +106,7 @@ func scaleToOne(object *appsv1.Deployment) remedy.Command {
 // readNodeState lists the pods of a Deployment, and returns the state of its chain node.
 func (w deployment) readNodeState(ctx context.Context, object *appsv1.Deployment) (NodeState, error) {
 	var pods []*corev1.Pod
-	err := eachPod(ctx, w.clients, metav1.FormatLabelSelector(object.Spec.Selector), func(pod *corev1.Pod) {
+	err := EachPod(ctx, w.clients, metav1.FormatLabelSelector(object.Spec.Selector), func(pod *corev1.Pod) {
 		if DeploymentOf(pod) == w.name && !IsFinished(pod) {
 			pods = append(pods, pod)
 		}

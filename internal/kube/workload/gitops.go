@@ -15,7 +15,7 @@ import (
 )
 
 // This file has the annotations that Rollcall sets on a StatefulSet that Flux or Argo CD applies. Rollcall's admission
-// policy gitops-guard reads them to reject unsafe changes by those tools, and the tools' health checks read them too.
+// policy reads them to reject unsafe changes by those tools, and the tools' health checks read them too.
 
 const (
 	// HoldAnnotation makes the admission policy reject the GitOps tool's changes of the spec. Rollcall sets it in the

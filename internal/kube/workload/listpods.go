@@ -28,9 +28,9 @@ func forEachPage(list func(metav1.ListOptions) (next string, err error)) error {
 	}
 }
 
-// eachPod calls visit for each pod that matches a selector, including terminating pods. To save memory, each spec is
+// EachPod calls visit for each pod that matches a selector, including terminating pods. To save memory, each spec is
 // reduced by trimPodSpec, and pods with equal containers share one slice.
-func eachPod(ctx context.Context, clients *kube.Clients, selector string, visit func(*corev1.Pod)) error {
+func EachPod(ctx context.Context, clients *kube.Clients, selector string, visit func(*corev1.Pod)) error {
 	var previous []corev1.Container
 	return forEachPage(func(options metav1.ListOptions) (string, error) {
 		options.LabelSelector = selector

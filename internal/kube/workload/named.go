@@ -157,6 +157,10 @@ func (w *namedWorkloads) forEachChange(
 				continue
 			}
 		default:
+			if err := checkScaleUp(set, replicas); err != nil {
+				errs = append(errs, err)
+				continue
+			}
 			if owner := fieldmanager.ManagingTool(set); owner != "" {
 				errs = append(errs, fault.New(fault.Config, "StatefulSet %s/%s is managed by %s, which would revert Rollcall's changes",
 					w.clients.Namespace, name, owner).

@@ -141,7 +141,7 @@ func selectPod(ctx context.Context, clients *kube.Clients, layout roster.Layout,
 	}
 	// Without a selector, the node runs in a Deployment. All pods of Deployments have the label pod-template-hash.
 	selector := cmp.Or(layout.NodeSpec(ordinal).Selector, appsv1.DefaultDeploymentUniqueLabelKey)
-	if err := eachPod(ctx, clients.ForCluster(layout.Cluster(ordinal)), selector, s.collect); err != nil {
+	if err := EachPod(ctx, clients.ForCluster(layout.Cluster(ordinal)), selector, s.collect); err != nil {
 		return nil, err
 	}
 	p, err := s.pod(ordinal)

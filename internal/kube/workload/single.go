@@ -147,6 +147,9 @@ func (w *SingleStatefulSet) DryRunScale(ctx context.Context, desired roster.Ordi
 	if err != nil {
 		return err
 	}
+	if err := checkScaleUp(set, replicasFor(set, desired)); err != nil {
+		return err
+	}
 	return w.dryRunScale(ctx, set, replicasFor(set, desired))
 }
 
@@ -168,7 +171,7 @@ func Replicas(set *appsv1.StatefulSet) int {
 // fields that trimPodSpec keeps.
 func (w *SingleStatefulSet) Pods(ctx context.Context, set *appsv1.StatefulSet) (map[int]*corev1.Pod, error) {
 	pods := map[int]*corev1.Pod{}
-	err := eachPod(ctx, w.clients, metav1.FormatLabelSelector(set.Spec.Selector), func(pod *corev1.Pod) {
+	err := EachPod(ctx, w.clients, metav1.FormatLabelSelector(set.Spec.Selector), func(pod *corev1.Pod) {
 		if ordinal, ok := roster.PodOrdinal(w.name, pod.Name); ok && metav1.IsControlledBy(pod, set) {
 			pods[ordinal] = pod
 		}

@@ -28,7 +28,7 @@ func UnmanagedPods(ctx context.Context, clients *kube.Clients, states *NodeState
 		repositories[Repository(NodeContainer(p).Image)], managed[p.Name] = true, true
 	}
 	for _, cluster := range states.Layout.Clusters() {
-		err := eachPod(ctx, clients.ForCluster(cluster), "", func(p *corev1.Pod) {
+		err := EachPod(ctx, clients.ForCluster(cluster), "", func(p *corev1.Pod) {
 			if repositories[Repository(NodeContainer(p).Image)] && !managed[p.Name] && isLongRunning(p) {
 				names = append(names, p.Name)
 			}

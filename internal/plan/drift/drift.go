@@ -50,7 +50,7 @@ const (
 	TransitionPending  Kind = "TransitionPending"  // a restart or key change is not verified, and no run continues it
 	MixedRevisions     Kind = "MixedRevisions"     // a lost pod would be recreated from an earlier revision
 	StrategyOverridden Kind = "StrategyOverridden" // a StatefulSet still has the OnDelete strategy that a run has set
-	RolloutUnpaused    Kind = "RolloutUnpaused"    // Kubernetes would deploy a template, although spec.drift.templates is set
+	RolloutUnpaused    Kind = "RolloutUnpaused"    // Kubernetes would deploy a changed template itself
 	NodeLost           Kind = "NodeLost"           // the Kubernetes node of a validator's pod does not respond
 	UpgradePending     Kind = "UpgradePending"     // the height of an entry of spec.upgrades is near
 	UpgradeIncomplete  Kind = "UpgradeIncomplete"  // a node lacks the binary of a started upgrade, or would lose it
@@ -296,6 +296,10 @@ func (f *finder) selectRepair() {
 	}
 	if reason := f.clusterWaitReason(); reason != "" {
 		f.BlockedReason = remedy.Text(reason)
+		return
+	}
+	if reason := f.stoppedOnPurpose(); !reason.IsEmpty() {
+		f.BlockedReason = reason
 		return
 	}
 	if op := f.vnet.Status.LastOperation; needsResumption(op) && f.mayFinish(op) {

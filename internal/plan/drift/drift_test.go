@@ -47,7 +47,10 @@ func settled(n int) *scene {
 		},
 		o: drift.Options{MaxChanges: 4},
 	}
-	s.c.NodeStates = workload.NodeStatesOf(roster.LayoutOf(s.n), &appsv1.StatefulSet{Spec: appsv1.StatefulSetSpec{Replicas: &replicas, PodManagementPolicy: appsv1.ParallelPodManagement}})
+	s.c.NodeStates = workload.NodeStatesOf(roster.LayoutOf(s.n), &appsv1.StatefulSet{Spec: appsv1.StatefulSetSpec{
+		Replicas: &replicas, PodManagementPolicy: appsv1.ParallelPodManagement,
+		UpdateStrategy: appsv1.StatefulSetUpdateStrategy{RollingUpdate: &appsv1.RollingUpdateStatefulSetStrategy{Partition: new(int32(1000))}},
+	}})
 	for h := range int64(census.CommitWindow) {
 		s.c.Commits = append(s.c.Commits, chain.Commit{Height: 90 + h, Votes: map[string]chain.Vote{}})
 	}
@@ -162,6 +165,15 @@ func (s *scene) failed(reason string) *scene {
 	return s
 }
 
+const stoppedOnPurpose = `StatefulSet validator gets no further pod, because a user has overridden its guard with the reason "moved"; ` +
+	"make sure that no stopped validator's key runs elsewhere, then run kubectl annotate statefulset validator rollcall.dev/break-glass-"
+
+func (s *scene) overridden() *scene {
+	set := s.c.NodeStates.SharedStatefulSet
+	set.Name, set.Annotations = "validator", map[string]string{v1alpha1.BreakGlassAnnotation: "moved"}
+	return s
+}
+
 // applied lets Flux set the replicas.
 func (s *scene) applied(n int) *scene {
 	s.c.NodeStates.SharedStatefulSet.ManagedFields = []metav1.ManagedFieldsEntry{{
@@ -181,19 +193,22 @@ func TestWhatIsFoundAndWhatIsDone(t *testing.T) {
 		repair string // operation, number and changes
 		held   string
 	}{
-		"as wanted":              {change: func(*scene) {}},
-		"a hand scales up":       {change: func(s *scene) { s.replicas(6).pod(5) }, found: "ReplicasChanged StatefulSet validator; NotStaked validator-5", repair: "scale-up to 6 (1)"},
-		"a hand scales down":     {change: func(s *scene) { s.replicas(4) }, found: "ReplicasChanged StatefulSet validator; StakedButGone validator-4", repair: "scale-down to 4 (1)"},
-		"below the minimum":      {change: func(s *scene) { s.replicas(2) }, found: "OutOfBounds StatefulSet validator", repair: "scale-up to 5 (3)"},
-		"stopped on purpose":     {change: func(s *scene) { s.o.MaxChanges = 99; s.replicas(0) }, found: "OutOfBounds StatefulSet validator", held: "StatefulSet validator has no replica; to start it again, run kubectl rollcall scale 5"},
-		"above the limit":        {change: func(s *scene) { s.o.MaxChanges = 99; s.replicas(17) }, found: "OutOfBounds StatefulSet validator", repair: "scale-down to 5 (12)"},
-		"more than the budget":   {change: func(s *scene) { s.replicas(10) }, found: "ReplicasChanged StatefulSet validator", held: "5 validators would change, which exceeds the budget of 4: run scale-up to 10 manually"},
-		"a quorum to restore":    {change: func(s *scene) { s.o.MaxChanges = 1; s.replicas(2) }, found: "OutOfBounds StatefulSet validator", repair: "scale-up to 5 (3)"},
-		"a budget of 0":          {change: func(s *scene) { s.o.MaxChanges = 0; s.replicas(2) }, found: "OutOfBounds StatefulSet validator", held: "3 validators would change, which exceeds the budget of 0: run scale-up to 5 manually"},
-		"the recorded number":    {change: func(s *scene) { s.n.Spec.Drift.Policy = "restore"; s.replicas(4) }, found: "ReplicasChanged StatefulSet validator", repair: "scale-up to 5 (1)"},
-		"a hand after the run":   {change: func(s *scene) { s.ended("scale-up", 6, v1alpha1.OperationFailed).scaledBy(9); s.n.Spec.Validators = 6 }, found: "ReplicasChanged StatefulSet validator", repair: "scale-down to 5 (1)"},
-		"an old manifest, fewer": {change: func(s *scene) { s.n.Status.Wanted = 5; s.applied(4) }, found: "ReplicasChanged StatefulSet validator", repair: "scale-up to 5 (1)"},
-		"an old manifest, more":  {change: func(s *scene) { s.n.Status.Wanted = 5; s.applied(6).pod(5) }, found: "ReplicasChanged StatefulSet validator", repair: "scale-down to 5 (1)"},
+		"as wanted":               {change: func(*scene) {}},
+		"a hand scales up":        {change: func(s *scene) { s.replicas(6).pod(5) }, found: "ReplicasChanged StatefulSet validator; NotStaked validator-5", repair: "scale-up to 6 (1)"},
+		"a hand scales down":      {change: func(s *scene) { s.replicas(4) }, found: "ReplicasChanged StatefulSet validator; StakedButGone validator-4", repair: "scale-down to 4 (1)"},
+		"below the minimum":       {change: func(s *scene) { s.replicas(2) }, found: "OutOfBounds StatefulSet validator", repair: "scale-up to 5 (3)"},
+		"stopped on purpose":      {change: func(s *scene) { s.o.MaxChanges = 99; s.replicas(0) }, found: "OutOfBounds StatefulSet validator", held: "StatefulSet validator has no replica; to start it again, run kubectl rollcall scale 5"},
+		"the guard is overridden": {change: func(s *scene) { s.replicas(4).overridden() }, found: "ReplicasChanged StatefulSet validator", held: stoppedOnPurpose},
+		"overridden, no quorum":   {change: func(s *scene) { s.replicas(2).overridden() }, found: "ReplicasChanged StatefulSet validator", held: stoppedOnPurpose},
+		"overridden earlier":      {change: func(s *scene) { s.overridden() }},
+		"above the limit":         {change: func(s *scene) { s.o.MaxChanges = 99; s.replicas(17) }, found: "OutOfBounds StatefulSet validator", repair: "scale-down to 5 (12)"},
+		"more than the budget":    {change: func(s *scene) { s.replicas(10) }, found: "ReplicasChanged StatefulSet validator", held: "5 validators would change, which exceeds the budget of 4: run scale-up to 10 manually"},
+		"a quorum to restore":     {change: func(s *scene) { s.o.MaxChanges = 1; s.replicas(2) }, found: "OutOfBounds StatefulSet validator", repair: "scale-up to 5 (3)"},
+		"a budget of 0":           {change: func(s *scene) { s.o.MaxChanges = 0; s.replicas(2) }, found: "OutOfBounds StatefulSet validator", held: "3 validators would change, which exceeds the budget of 0: run scale-up to 5 manually"},
+		"the recorded number":     {change: func(s *scene) { s.n.Spec.Drift.Policy = "restore"; s.replicas(4) }, found: "ReplicasChanged StatefulSet validator", repair: "scale-up to 5 (1)"},
+		"a hand after the run":    {change: func(s *scene) { s.ended("scale-up", 6, v1alpha1.OperationFailed).scaledBy(9); s.n.Spec.Validators = 6 }, found: "ReplicasChanged StatefulSet validator", repair: "scale-down to 5 (1)"},
+		"an old manifest, fewer":  {change: func(s *scene) { s.n.Status.Wanted = 5; s.applied(4) }, found: "ReplicasChanged StatefulSet validator", repair: "scale-up to 5 (1)"},
+		"an old manifest, more":   {change: func(s *scene) { s.n.Status.Wanted = 5; s.applied(6).pod(5) }, found: "ReplicasChanged StatefulSet validator", repair: "scale-down to 5 (1)"},
 		"a manifest without it": {change: func(s *scene) {
 			s.n.Status.Wanted = 5
 			s.applied(4).c.NodeStates.SharedStatefulSet.ManagedFields[0].FieldsV1.SetRawString(`{}`)
@@ -262,9 +277,14 @@ func TestWhatIsFoundAndWhatIsDone(t *testing.T) {
 		"a template to be rolled":               {change: func(s *scene) { s.waits(2).rolls() }, found: "TemplateWaits StatefulSet validator", repair: "roll to 5 (2)"},
 		"more of them than the budget":          {change: func(s *scene) { s.waits(5).rolls() }, found: "TemplateWaits StatefulSet validator", repair: "roll to 5 (5)"},
 		"a template that Kubernetes brings": {change: func(s *scene) {
+			s.n.Annotations = map[string]string{v1alpha1.AutomaticRolloutsAnnotation: "true"}
 			s.waits(2).rolls().c.NodeStates.ByOrdinal[0] = workload.NodeState{ExpectsPod: true}
 			s.c.NodeStates.ByOrdinal[1] = workload.NodeState{ExpectsPod: true, IsOutdated: true}
 		}},
+		"a rollout that is not paused": {
+			change: func(s *scene) { s.c.NodeStates.ByOrdinal[0] = workload.NodeState{ExpectsPod: true} },
+			found:  "RolloutUnpaused StatefulSet validator", repair: "resumption of an unfinished roll to 5 (0)",
+		},
 		"a template of one that is retired": {change: func(s *scene) { s.retired(2).out(2, chain.Unstaked).old(2) }, found: "TemplateWaits StatefulSet validator"},
 		"a template before an upgrade": {change: func(s *scene) { s.waits(5).rolls().o.Upgrades.PlannedName = `upgrade "v2" at height 500` },
 			found: "TemplateWaits StatefulSet validator", held: `deferred until after upgrade "v2" at height 500`},

@@ -160,7 +160,7 @@ func (f *finder) reportStrategies() (correctable bool) {
 		case state.IsOnDeleteObsolete():
 			f.add(StrategyOverridden, workloadName, "still has the OnDelete strategy that a run set", remedy.Text("repair: restore the partition"))
 			correctable = true
-		case f.vnet.Spec.Drift.Templates != "" && states.Layout.HasPodTemplate(ordinal) &&
+		case f.vnet.PausesRollouts() && states.Layout.HasPodTemplate(ordinal) &&
 			slices.Contains(pauses, workload.Update{Ordinal: ordinal, Strategy: workload.PauseRollout}):
 			f.add(RolloutUnpaused, workloadName, "would restart its pods without a quorum check if its pod template changed",
 				remedy.Text("repair: pause the rollout"))

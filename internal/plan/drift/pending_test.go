@@ -65,7 +65,7 @@ func TestAPodThatAStalledTransitionHoldsBackIsCreated(t *testing.T) {
 	s.c.NodeStates.SharedStatefulSet.Spec.PodManagementPolicy = appsv1.OrderedReadyPodManagement
 	s.c.Get(2).Pod.Status.Conditions, s.c.Get(4).Pod = nil, nil
 	for _, v := range s.c.Validators {
-		s.c.NodeStates.ByOrdinal[v.Ordinal] = workload.NodeState{ExpectsPod: true, Pod: v.Pod}
+		s.c.NodeStates.ByOrdinal[v.Ordinal] = workload.NodeState{ExpectsPod: true, Pod: v.Pod, IsRolloutPaused: true}
 	}
 	require.Nil(t, drift.Find(s.n, s.c, s.o).Repair, "the lower pod may become ready by itself")
 

@@ -30,7 +30,7 @@ func TestADeclaredHaltHeightIsRolledOutUnlessItIsTooNear(t *testing.T) {
 		s := settled(4)
 		s.c.BlockInterval, s.n.Spec.Upgrades = time.Second, []v1alpha1.UpgradeSpec{plan.HaltHeightUpgradeSpec(height, "chain:v2")}
 		for o := range 4 {
-			s.c.NodeStates.ByOrdinal[o] = workload.NodeState{ExpectsPod: true, Pod: s.c.Get(o).Pod, TemplateImage: "chain:v1"}
+			s.c.NodeStates.ByOrdinal[o] = workload.NodeState{ExpectsPod: true, Pod: s.c.Get(o).Pod, TemplateImage: "chain:v1", IsRolloutPaused: true}
 		}
 		r := drift.Find(s.n, s.c, s.o)
 		require.Len(t, r.Differences, 1, r.Summary())

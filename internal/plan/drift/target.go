@@ -89,6 +89,9 @@ func (f *finder) reportScaled(request network.DesiredCount, desired, running int
 	safety := f.vnet.Spec.Safety
 	scaleBack := fmt.Sprintf("repair: scale to %d", desired)
 	switch {
+	case running < desired && workload.StoppedOnPurposeError(f.observed.NodeStates.SharedStatefulSet) != nil:
+		f.add(ReplicasChanged, set, fmt.Sprintf("was scaled from %d to %d by %s, who has overridden the guard", desired, running, scaledBy),
+			remedy.Text("not repaired: the pods were stopped on purpose"))
 	case running < int(safety.MinValidators):
 		f.add(OutOfBounds, set, fmt.Sprintf("was scaled from %d to %d by %s, below the minimum of %d", desired, running, scaledBy, safety.MinValidators),
 			f.actionByPolicy(scaleBack))
@@ -216,6 +219,7 @@ func (f *finder) isScaledToZero() bool {
 func (f *finder) repairExcessiveScaleDown() *Repair {
 	states := f.options.NodeStates
 	if states == nil || states.SharedStatefulSet == nil || len(states.ExpectedValidators()) == 0 ||
+		workload.StoppedOnPurposeError(states.SharedStatefulSet) != nil ||
 		f.vnet.Spec.Drift.Policy == v1alpha1.DriftReport || guardswitch.DisabledByTest("restore-without-census") {
 		return nil
 	}

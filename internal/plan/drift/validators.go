@@ -132,6 +132,8 @@ func (f *finder) reportPod(validator *census.Validator, name string) bool {
 	}
 	finding := f.observed.FindingSubject(f.vnet, *validator).PodFinding(f.observed.TakenAt)
 	switch reason := finding.Reason; {
+	case reason == census.ReasonPodMissing && !f.adviceForStoppedWorkload(validator).IsEmpty():
+		f.add(PodMissing, name, "has no pod", remedy.New("not repaired: %s", f.adviceForStoppedWorkload(validator)))
 	case reason == census.ReasonPodMissing && f.observed.NodeStates.ByOrdinal[validator.Ordinal].NoPodReason != "":
 		f.add(PodMissing, name, "has no pod: "+f.observed.NodeStates.ByOrdinal[validator.Ordinal].NoPodReason,
 			remedy.Text("not repaired: another tool manages its workload"))

@@ -217,6 +217,7 @@ func (s *Store) updateWithFrozenOrdinals(
 			ordinalSnapshot{specNames: n.Spec.Workload.Names, nodes: n.Spec.Workload.Nodes, followers: n.Spec.Workload.Followers}.apply(reordered)
 			*n = *reordered
 		}
+		n.Status.Workloads = workloadsOf(n)
 		return changed
 	})
 	return s.WithFrozenOrdinals(updated), err

@@ -18,6 +18,16 @@ true
 {{- end -}}
 {{- end }}
 
+{{/* "true" if the PodMonitor and the alerts are installed. */}}
+{{- define "rollcall.prometheusOperator" -}}
+{{- $enabled := toString .Values.prometheusOperator.enabled -}}
+{{- $apis := .Capabilities.APIVersions -}}
+{{- $detected := and ($apis.Has "monitoring.coreos.com/v1/PrometheusRule") ($apis.Has "monitoring.coreos.com/v1/PodMonitor") -}}
+{{- if or (eq $enabled "true") (and (eq $enabled "auto") $detected .Values.watcher.enabled) -}}
+true
+{{- end -}}
+{{- end }}
+
 {{/* The scheduling fields of a pod, or of a template of a workflow. */}}
 {{- define "rollcall.scheduling" -}}
 {{- range $field, $value := pick .Values "nodeSelector" "affinity" "tolerations" "priorityClassName" }}

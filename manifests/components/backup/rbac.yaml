@@ -1,4 +1,4 @@
-# backup-state writes ConfigMaps.
+# backup-state writes a ConfigMap. RBAC cannot restrict create requests by name.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -7,7 +7,11 @@ metadata:
 rules:
   - apiGroups: [""]
     resources: [configmaps]
-    verbs: [get, create, update]
+    verbs: [create]
+  - apiGroups: [""]
+    resources: [configmaps]
+    verbs: [get, update]
+    resourceNames: [rollcall-backup]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

@@ -73,8 +73,6 @@ spec:
                   valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
                 - name: ROLLCALL_CLUSTER
                   valueFrom: {configMapKeyRef: {name: rollcall-cluster, key: name, optional: true}}
-                - name: ROLLCALL_GUARD
-                  valueFrom: {configMapKeyRef: {name: rollcall-guard, key: budgets, optional: true}}
               envFrom:
                 # Settings for all of Rollcall's pods, such as an HTTP proxy.
                 - configMapRef: {name: rollcall-settings, optional: true}

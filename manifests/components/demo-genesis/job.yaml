@@ -5,7 +5,7 @@ metadata:
   name: genesis
 automountServiceAccountToken: false
 ---
-# Permissions for the genesis Job: create the keys and the genesis, and start the nodes.
+# Permissions for the genesis Job: create the keys and the genesis, and start the nodes. The Job then deletes its RoleBinding.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -15,6 +15,7 @@ rules:
   - {apiGroups: [apps], resources: [statefulsets], resourceNames: [validator], verbs: [get, patch]}
   - {apiGroups: [""], resources: [configmaps], resourceNames: [chain-genesis], verbs: [get, update]}
   - {apiGroups: [""], resources: [persistentvolumeclaims], verbs: [list]}
+  - {apiGroups: [rbac.authorization.k8s.io], resources: [rolebindings], resourceNames: [genesis], verbs: [delete]}
   - {apiGroups: [""], resources: [secrets, configmaps], verbs: [create]}
   - apiGroups: [""]
     resources: [secrets]
@@ -147,6 +148,7 @@ spec:
             - {name: ROLLCALL_GENESIS_FUNDS, value: 100000000000stake}
             - {name: ROLLCALL_GENESIS_FEE, value: ""}
             - {name: ROLLCALL_GENESIS_VOTING_PERIOD, value: 30s}
+            - {name: ROLLCALL_ROLE_BINDING, value: genesis}
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
           volumeMounts:

@@ -22,6 +22,12 @@ spec:
         sidecar.istio.io/inject: "false"
         linkerd.io/inject: disabled
     spec:
+      # A drain may evict the watcher, so a standby replica belongs on another Kubernetes node.
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: kubernetes.io/hostname
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector: {matchLabels: {rollcall.dev/component: watch}}
       serviceAccountName: rollcall-watch
       automountServiceAccountToken: true
       enableServiceLinks: false
@@ -49,8 +55,6 @@ spec:
               valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
             - name: ROLLCALL_CLUSTER
               valueFrom: {configMapKeyRef: {name: rollcall-cluster, key: name, optional: true}}
-            - name: ROLLCALL_GUARD
-              valueFrom: {configMapKeyRef: {name: rollcall-guard, key: budgets, optional: true}}
           envFrom:
             # Settings for all of Rollcall's pods, such as an HTTP proxy.
             - configMapRef: {name: rollcall-settings, optional: true}

@@ -18,6 +18,10 @@ rules:
   - apiGroups: [argoproj.io]
     resources: [workflows]
     verbs: [get, list, watch, create]
+  # The drain guard closes the validators' budgets, and creates one if they have none.
+  - apiGroups: [policy]
+    resources: [poddisruptionbudgets]
+    verbs: [get, list, create, patch, delete]
   # RBAC cannot restrict create requests by name.
   - apiGroups: [coordination.k8s.io]
     resources: [leases]

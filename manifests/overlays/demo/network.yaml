@@ -3,7 +3,7 @@ kind: ValidatorNetwork
 metadata:
   name: demo
   # The demo lets Kubernetes roll out a changed template; see components/demo/small.yaml.
-  annotations: {rollcall.dev/automatic-rollouts: "true"}
+  annotations: {rollcall.dev/automatic-rollouts: "true", rollcall.dev/disposable: "true"}
 spec:
   validators: 4
   chain:

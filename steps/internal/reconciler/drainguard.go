@@ -38,13 +38,13 @@ func GuardedClusters(n *v1alpha1.ValidatorNetwork) (clusters []pdb.Cluster) {
 	return clusters
 }
 
-// updateDrainGuard updates the named PodDisruptionBudgets, so that node drains are blocked while the eviction of a validator is
+// updateDrainGuard updates the network's PodDisruptionBudgets, so that node drains are blocked while the eviction of a validator is
 // unsafe. runInProgress is true if a run is changing the network, or is about to.
-func (o *Outcome) updateDrainGuard(ctx context.Context, s *step.Session, budgets []string, runInProgress bool) {
-	if len(budgets) == 0 {
+func (o *Outcome) updateDrainGuard(ctx context.Context, s *step.Session, runInProgress bool) {
+	if s.Network == nil {
 		return
 	}
-	drainGuard := pdb.Guard{Clients: s.Clients, Budgets: budgets, Clusters: GuardedClusters(s.Network), Log: s.Log, Now: s.Now}
+	drainGuard := pdb.Guard{Clients: s.Clients, Network: s.Network, Clusters: GuardedClusters(s.Network), Log: s.Log, Now: s.Now}
 	switch {
 	case runInProgress || o.Ending == RunInProgress:
 		o.Waits, o.Unguarded = drainGuard.Close(ctx, "a run is in progress")
@@ -52,6 +52,8 @@ func (o *Outcome) updateDrainGuard(ctx context.Context, s *step.Session, budgets
 		o.Waits, o.Unguarded = drainGuard.Close(ctx, "no node reports which validators sign")
 	default:
 		s.ReadMesh(ctx, o.snapshot)
+		states := o.snapshot.NodeStates
+		drainGuard.HasAllPods = !slices.ContainsFunc(states.ExpectedNodes(), func(node int) bool { return !workload.IsReady(states.ByOrdinal[node].Pod) })
 		o.Waits, o.Unguarded = drainGuard.Open(ctx, func(ctx context.Context) pdb.SafetyCheck {
 			// o.snapshot may be seconds old, so the pods are listed again.
 			workloads, err := s.Workload.List(ctx)

@@ -31,7 +31,6 @@ type Settings struct {
 	InstanceID    string         `split_words:"true" desc:"instance ID of the Argo controller for this namespace; if empty, it is detected from the templates' label and earlier workflows"`
 	ReadyTimeout  time.Duration  `split_words:"true" desc:"readyTimeout parameter of a repair; if empty, the template's default is used"`
 	TroubleAfter  time.Duration  `split_words:"true" desc:"troubleAfter parameter of a repair; if empty, the template's default is used"`
-	Guard         step.Names     `desc:"comma-separated PodDisruptionBudgets that block evictions while the validator set cannot tolerate one; set by the drain-guard component"`
 }
 
 // Options configure one reconciliation.
@@ -97,7 +96,7 @@ func ReconcileOnce(ctx context.Context, s *step.Session, opts Options, runOperat
 	s.TolerateUnreadableClusters = true
 	outcome, err := detectDrift(ctx, s, opts)
 	needsRepair := err == nil && outcome.Ending == ""
-	outcome.updateDrainGuard(ctx, s, opts.Guard, needsRepair)
+	outcome.updateDrainGuard(ctx, s, needsRepair)
 	switch {
 	case err != nil:
 	case needsRepair:
@@ -214,11 +213,11 @@ func releaseDeadLock(ctx context.Context, s *step.Session, opts Options, outcome
 	case isLockAbandoned(s, n, state):
 		// The holder may still be alive, so releaseAbandoned may wait a whole TTL for the lock. Block node drains first.
 		if state.IsBusy() {
-			outcome.updateDrainGuard(ctx, s, opts.Guard, whileRunActive)
+			outcome.updateDrainGuard(ctx, s, whileRunActive)
 		}
 		return releaseAbandoned(ctx, s, n, state)
 	case hasStoppedRenewing(s, state):
-		outcome.updateDrainGuard(ctx, s, opts.Guard, whileRunActive)
+		outcome.updateDrainGuard(ctx, s, whileRunActive)
 		return releaseExpired(ctx, s, n, state)
 	}
 	return state, nil

@@ -70,6 +70,7 @@ func unlockedSession(t *testing.T, f *steptest.Fake) *step.Session {
 	set := &appsv1.StatefulSet{ObjectMeta: named("validator")}
 	set.Spec = appsv1.StatefulSetSpec{Replicas: new(int32(len(f.Validators))), Selector: &metav1.LabelSelector{MatchLabels: labels}}
 	set.Spec.Template.Spec = f.Validators[0].Pod.Spec
+	set.Spec.UpdateStrategy.Type = appsv1.OnDeleteStatefulSetStrategyType
 	require.NoError(t, f.Kube.Tracker().Add(set))
 	for _, v := range f.Validators {
 		v.Pod.Namespace, v.Pod.Labels = set.Namespace, labels

@@ -36,6 +36,7 @@ func recordDrift(ctx context.Context, s *step.Session, observed *census.Census, 
 		review(s.Network.DeepCopy()) ||
 		s.Network.Status.ObservedGeneration != s.Network.Generation ||
 		network.NeedsCountSync(s.Network, countInputs) ||
+		network.AreWorkloadsOutdated(s.Network) ||
 		network.CensusChangesStatus(s.Network, observed)
 	if !outdated {
 		return nil
@@ -45,7 +46,7 @@ func recordDrift(ctx context.Context, s *step.Session, observed *census.Census, 
 	n, err := s.Store.UpdateStatusAndCount(ctx, token, countInputs, func(n *v1alpha1.ValidatorNetwork) bool {
 		changed := review(n)
 		changed = network.SetDrifted(n, drifted, report.Reason(), report.Message()) || changed
-		changed = changed || n.Status.ObservedGeneration != n.Generation || network.CensusChangesStatus(n, observed)
+		changed = changed || n.Status.ObservedGeneration != n.Generation || network.CensusChangesStatus(n, observed) || network.AreWorkloadsOutdated(n)
 		network.RecordCensus(n, observed)
 		return changed
 	})

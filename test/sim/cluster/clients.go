@@ -218,6 +218,12 @@ func (b budgetClient) Get(ctx context.Context, name string, _ metav1.GetOptions)
 	return copied[*policyv1.PodDisruptionBudget](b.c.get(ctx, Budgets, name))
 }
 
+// List implements PodDisruptionBudgetInterface.
+func (b budgetClient) List(ctx context.Context, opts metav1.ListOptions) (*policyv1.PodDisruptionBudgetList, error) {
+	list, err := items[policyv1.PodDisruptionBudget](ctx, b.c, Budgets, opts)
+	return &policyv1.PodDisruptionBudgetList{Items: list}, err
+}
+
 // Create implements EventInterface.
 func (e eventClient) Create(ctx context.Context, event *eventsv1.Event, _ metav1.CreateOptions) (*eventsv1.Event, error) {
 	return copied[*eventsv1.Event](e.c.create(ctx, Events, event, Options{}))

@@ -90,8 +90,8 @@ type request struct {
 	body              []byte
 }
 
-// gitOpsSettings matches the paths of Flux's objects and of the GitOps guard.
-var gitOpsSettings = regexp.MustCompile(`\.fluxcd\.io/|/validatingadmissionpolicybindings/`)
+// gitOpsSettings matches the paths of Flux's objects.
+var gitOpsSettings = regexp.MustCompile(`\.fluxcd\.io/`)
 
 // RoundTrip serves the requests for which the clients have no shortcut.
 func (c *connection) RoundTrip(r *http.Request) (_ *http.Response, err error) {

@@ -20,10 +20,6 @@ containers:
 [[include "identity" . 6]]
 [[- end]]
 [[include "location" . 6]]
-[[- if .Reconciles]]
-      - name: ROLLCALL_GUARD
-        valueFrom: {configMapKeyRef: {name: rollcall-guard, key: budgets, optional: true}}
-[[- end]]
     envFrom:
 [[include "settings" . 6]]
     volumeMounts:

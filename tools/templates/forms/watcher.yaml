@@ -18,4 +18,10 @@ spec:
         prometheus.io/port: "8080"
 [[include "noMesh" . 8]]
     spec:
+      # A drain may evict the watcher, so a standby replica belongs on another Kubernetes node.
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: kubernetes.io/hostname
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector: {matchLabels: {rollcall.dev/component: watch}}
 [[include "pod" . 6]]

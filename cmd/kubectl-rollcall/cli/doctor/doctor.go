@@ -126,6 +126,7 @@ func (e *examination) run(ctx context.Context, networkName string) {
 		e.checkGenesis(ctx)
 		e.checkWorkloads(ctx)
 		e.checkManifests(ctx)
+		e.checkGuards(ctx)
 		e.checkHazards(ctx)
 		e.checkUpgradeCoverage(ctx)
 		e.checkKeys(ctx)

@@ -11,6 +11,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/adopt"
 	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
 	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
@@ -25,8 +26,6 @@ const (
 	strategyCheck       = "update strategy"
 	claimsCheck         = "volume claims"
 	upgradeHazardsCheck = "upgrade hazards"
-	// automaticRolloutsAnnotation is set on a ValidatorNetwork to accept that a change of a pod template restarts validators at once.
-	automaticRolloutsAnnotation = "rollcall.dev/automatic-rollouts"
 )
 
 // checkHazards checks for hazards: settings with which Kubernetes or another tool could restart validators, delete their data, or hinder an
@@ -74,7 +73,7 @@ func (e *examination) checkGitOpsHealth(ctx context.Context, sets []*appsv1.Stat
 }
 
 // checkStrategies reports the StatefulSets whose rollouts are not paused by a partition, so that a new pod template would restart their
-// pods at once. If there are several, and "kubectl rollcall adopt --pause-rollouts" can pause them all, the advice is that one command.
+// pods at once. If there are several, and "kubectl rollcall adopt" can pause them all, the advice is that one command.
 func (e *examination) checkStrategies(sets map[string]*appsv1.StatefulSet) {
 	unpaused := slices.DeleteFunc(slices.Sorted(maps.Keys(sets)), func(name string) bool {
 		_, isHazard := hazard.FindUnpausedRollout(sets[name])
@@ -91,8 +90,8 @@ func (e *examination) checkStrategies(sets map[string]*appsv1.StatefulSet) {
 	adoptCanPause := !anyNotPausable && e.network.Spec.Clusters == nil && adopt.CanExtend(e.network.Spec.Chain)
 	switch {
 	case len(unpaused) == 0:
-	case e.network.Annotations[automaticRolloutsAnnotation] == "true":
-		e.report(strategyCheck, Differs, "%s, which the annotation %s accepts", hazard.DescribeUnpausedRollout(unpaused), automaticRolloutsAnnotation)
+	case !e.network.PausesRollouts():
+		e.report(strategyCheck, Differs, "%s, which the annotation %s accepts", hazard.DescribeUnpausedRollout(unpaused), v1alpha1.AutomaticRolloutsAnnotation)
 	case len(unpaused) > 1 && adoptCanPause:
 		e.reportWithFix(strategyCheck, resultOf(unpaused...), e.pluginCommand(remedy.PauseRollouts()), "%s", hazard.DescribeUnpausedRollout(unpaused))
 	default:

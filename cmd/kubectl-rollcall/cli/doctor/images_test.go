@@ -4,14 +4,12 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes/fake"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
-	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -63,14 +61,5 @@ func TestTheAdviceForAPodThatWaitsForItsImage(t *testing.T) {
 			require.Regexp(t, c.fix, x.checks[0].Fix)
 			require.NotRegexp(t, c.not, x.checks[0].Fix)
 		})
-	}
-}
-
-func TestADefaultIsNoReplicaCountOfAManifest(t *testing.T) {
-	t.Parallel()
-	for applied, want := range map[string]bool{`{"spec":{}}`: true, `{"spec":{"replicas":1}}`: false, "": false} {
-		set := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{corev1.LastAppliedConfigAnnotation: applied}}}
-		require.Equal(t, want, ownsOnlyDefault(fieldmanager.Writer{Name: "kubectl-client-side-apply"}, set), applied)
-		require.False(t, ownsOnlyDefault(fieldmanager.Writer{Name: "helm"}, set))
 	}
 }

@@ -50,7 +50,7 @@ func TestOneCommandPausesAllRollouts(t *testing.T) {
 	x.checkHazards(t.Context())
 	require.Equal(t, Failed, x.checks[0].Result)
 	require.Contains(t, x.checks[0].Message, "StatefulSets alice, bob, sentry")
-	require.Contains(t, x.checks[0].Fix, "adopt --pause-rollouts")
+	require.Contains(t, x.checks[0].Fix, "adopt --no-followers")
 	require.NotEqual(t, strategyCheck, x.checks[1].Name)
 }
 

@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	corev1 "k8s.io/api/core/v1"
-	rbacv1 "k8s.io/api/rbac/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -104,7 +102,7 @@ func (e *examination) permissionsByAccount(ctx context.Context) (map[string]*req
 	if e.network != nil {
 		networkPermissions = expandRules(rbac.RulesForValidators(e.network, e.layout, e.affectedOrdinals()))
 	}
-	dirs, budgets := e.installedComponents(ctx)
+	dirs := e.installedComponents(ctx)
 	accounts := map[string]*requiredPermissions{}
 	for _, dir := range dirs {
 		manifests, err := rbac.ReadManifest(dir)
@@ -115,8 +113,8 @@ func (e *examination) permissionsByAccount(ctx context.Context) (map[string]*req
 			if account == rbac.ServiceAccounts[0] {
 				account = e.serviceAccount
 			}
-			// These two components have no ServiceAccount of their own. They only add permissions to the accounts of other components.
-			onlyExtends := dir == drainGuardDir || dir == ownWorkloadsDir
+			// This component has no ServiceAccount of its own. It only adds permissions to the accounts of other components.
+			onlyExtends := dir == ownWorkloadsDir
 			unusedWithoutArgo := account == "rollcall-try" && !e.usesArgo
 			if (onlyExtends && accounts[account] == nil) || unusedWithoutArgo {
 				continue
@@ -132,8 +130,6 @@ func (e *examination) permissionsByAccount(ctx context.Context) (map[string]*req
 					required.network = networkPermissions
 				case dir == ownWorkloadsDir:
 					required.ownWorkloads = expandRules(rules)
-				case dir == drainGuardDir:
-					required.installed = append(required.installed, expandRules(withResourceNames(rules, budgets))...)
 				default:
 					required.installed = append(required.installed, expandRules(rules)...)
 				}
@@ -143,28 +139,14 @@ func (e *examination) permissionsByAccount(ctx context.Context) (map[string]*req
 	return accounts, nil
 }
 
-func withResourceNames(rules []rbacv1.PolicyRule, names []string) []rbacv1.PolicyRule {
-	rules = slices.Clone(rules)
-	for i := range rules {
-		rules[i].ResourceNames = names
-	}
-	return rules
-}
+const ownWorkloadsDir = "components/own-workloads"
 
-const (
-	drainGuardDir   = "components/drain-guard"
-	ownWorkloadsDir = "components/own-workloads"
-)
-
-// installedComponents returns the directories below manifests/ of the installed components. It also returns the names of the
-// PodDisruptionBudgets that the component drain-guard updates. That component blocks the drain of a Kubernetes node if the drain would halt
-// the chain.
-func (e *examination) installedComponents(ctx context.Context) (dirs, budgets []string) {
+// installedComponents returns the directories below manifests/ of the installed components.
+func (e *examination) installedComponents(ctx context.Context) (dirs []string) {
 	clients, ns := e.session.Clients, e.session.Clients.Namespace
 	dirs = []string{"base"}
-	if cronJob, err := clients.Kube.BatchV1().CronJobs(ns).Get(ctx, "reconcile", metav1.GetOptions{}); err == nil {
+	if _, err := clients.Kube.BatchV1().CronJobs(ns).Get(ctx, "reconcile", metav1.GetOptions{}); err == nil {
 		dirs = append(dirs, "components/cronjob")
-		budgets = e.guardedBudgets(ctx, cronJob.Spec.JobTemplate.Spec.Template.Spec)
 	}
 	if _, err := clients.Kube.AppsV1().Deployments(ns).Get(ctx, "rollcall-watch", metav1.GetOptions{}); err == nil {
 		dirs = append(dirs, "components/watcher")
@@ -173,32 +155,10 @@ func (e *examination) installedComponents(ctx context.Context) (dirs, budgets []
 	if err == nil {
 		dirs = append(dirs, "components/backup")
 	}
-	if len(budgets) > 0 {
-		dirs = append(dirs, drainGuardDir)
-	}
 	if e.network != nil && e.network.Spec.Workload.Template != "" {
 		dirs = append(dirs, ownWorkloadsDir)
 	}
-	return dirs, budgets
-}
-
-// guardedBudgets returns the PodDisruptionBudgets that the pod's variable ROLLCALL_GUARD names. If the value comes from a ConfigMap, it
-// follows the variable's configMapKeyRef instead of assuming a name, because kustomize adds a hash to the ConfigMap's name.
-func (e *examination) guardedBudgets(ctx context.Context, pod corev1.PodSpec) []string {
-	for _, env := range pod.Containers[0].Env {
-		if env.Name != "ROLLCALL_GUARD" {
-			continue
-		}
-		if env.ValueFrom != nil && env.ValueFrom.ConfigMapKeyRef != nil {
-			ref := env.ValueFrom.ConfigMapKeyRef
-			configMap, err := e.session.Clients.Kube.CoreV1().ConfigMaps(e.session.Clients.Namespace).Get(ctx, ref.Name, metav1.GetOptions{})
-			if err == nil {
-				env.Value = configMap.Data[ref.Key]
-			}
-		}
-		return strings.Fields(strings.ReplaceAll(env.Value, ",", " "))
-	}
-	return nil
+	return dirs
 }
 
 // affectedOrdinals returns the ordinals (indexes in the network) of the chain nodes that the next operation can act on: the desired

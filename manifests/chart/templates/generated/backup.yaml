@@ -15,8 +15,15 @@ rules:
   resources:
   - configmaps
   verbs:
-  - get
   - create
+- apiGroups:
+  - ""
+  resourceNames:
+  - rollcall-backup
+  resources:
+  - configmaps
+  verbs:
+  - get
   - update
 {{- end }}
 {{- if and .Values.backup.enabled (include "rollcall.argo" .) }}

@@ -41,6 +41,16 @@ rules:
   - watch
   - create
 - apiGroups:
+  - policy
+  resources:
+  - poddisruptionbudgets
+  verbs:
+  - get
+  - list
+  - create
+  - patch
+  - delete
+- apiGroups:
   - batch
   resources:
   - jobs
@@ -163,12 +173,6 @@ spec:
                 configMapKeyRef:
                   key: name
                   name: rollcall-cluster
-                  optional: true
-            - name: ROLLCALL_GUARD
-              valueFrom:
-                configMapKeyRef:
-                  key: budgets
-                  name: rollcall-guard
                   optional: true
             envFrom:
             - configMapRef:

@@ -41,6 +41,16 @@ rules:
   - watch
   - create
 - apiGroups:
+  - policy
+  resources:
+  - poddisruptionbudgets
+  verbs:
+  - get
+  - list
+  - create
+  - patch
+  - delete
+- apiGroups:
   - coordination.k8s.io
   resources:
   - leases
@@ -110,7 +120,7 @@ spec:
       rollcall.dev/component: watch
   template:
     metadata:
-      annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","prometheus.io/port":"8080","prometheus.io/scrape":"true","sidecar.istio.io/inject":"false"}`) (merge (dict "rollcall.dev/values-checksum" (list (include "rollcall.settings" .) .Values.drainGuard | toJson | sha256sum)) (default dict .Values.podAnnotations))) }}
+      annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","prometheus.io/port":"8080","prometheus.io/scrape":"true","sidecar.istio.io/inject":"false"}`) (merge (dict "rollcall.dev/values-checksum" (include "rollcall.settings" . | sha256sum)) (default dict .Values.podAnnotations))) }}
       labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall","rollcall.dev/component":"watch"}`)) }}
     spec:
       automountServiceAccountToken: true
@@ -145,12 +155,6 @@ spec:
             configMapKeyRef:
               key: name
               name: rollcall-cluster
-              optional: true
-        - name: ROLLCALL_GUARD
-          valueFrom:
-            configMapKeyRef:
-              key: budgets
-              name: rollcall-guard
               optional: true
         envFrom:
         - configMapRef:
@@ -195,6 +199,13 @@ spec:
       securityContext: {{ include "rollcall.podSecurity" (list . (fromYaml `{"runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}`)) }}
       serviceAccountName: rollcall-watch
       terminationGracePeriodSeconds: 30
+      topologySpreadConstraints:
+      - labelSelector:
+          matchLabels:
+            rollcall.dev/component: watch
+        maxSkew: 1
+        topologyKey: kubernetes.io/hostname
+        whenUnsatisfiable: ScheduleAnyway
       volumes:
       - name: clusters
         secret:
@@ -205,14 +216,5 @@ spec:
           optional: true
         name: ca
       {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 6 }}{{ end }}
-      {{- if .Values.drainGuard.enabled }}
-      topologySpreadConstraints:
-      - maxSkew: 1
-        topologyKey: kubernetes.io/hostname
-        whenUnsatisfiable: ScheduleAnyway
-        labelSelector: {matchLabels: {rollcall.dev/component: watch}}
-      {{- end }}
-  {{- with .Values.watcher.replicas | default (ternary 2 0 .Values.drainGuard.enabled) }}
-  replicas: {{ toJson . }}
-  {{- end }}
+  replicas: {{ .Values.watcher.replicas | default 2 | toJson }}
 {{- end }}

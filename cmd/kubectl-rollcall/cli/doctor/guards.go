@@ -1,0 +1,111 @@
+package doctor
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/kube/admission"
+	"github.com/rollcall-dev/rollcall/internal/kube/pdb"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/step"
+)
+
+const (
+	guardCheck  = "guard"
+	drainsCheck = "node drains"
+)
+
+// checkGuards checks that the validators are protected from other tools and from node drains.
+func (e *examination) checkGuards(ctx context.Context) {
+	if e.workloads == nil {
+		return // checkWorkloads has failed
+	}
+	byCluster := e.layout.GroupByCluster(e.readableValidators(guardCheck))
+	for _, cluster := range slices.Sorted(maps.Keys(byCluster)) {
+		e.checkGuard(ctx, cluster, byCluster[cluster])
+		e.checkBudgets(ctx, cluster)
+	}
+}
+
+// checkGuard reports each overridden workload of a cluster, and tests the guard on one of the others.
+func (e *examination) checkGuard(ctx context.Context, cluster string, validators roster.Ordinals) {
+	clients, suffix := e.session.Clients.ForCluster(cluster), kube.ClusterSuffix(cluster)
+	var seen, guarded []roster.Workload
+	for _, validator := range validators {
+		if !e.layout.HasPodTemplate(validator) || slices.Contains(seen, e.layout.Workload(validator)) {
+			continue
+		}
+		name := e.layout.Workload(validator)
+		seen = append(seen, name)
+		object, err := readWorkload(ctx, clients, name)
+		if err != nil || metav1.GetControllerOf(object) != nil { // other checks report these
+			continue
+		}
+		needsPods := func(w v1alpha1.WorkloadStatus) bool { return w.Name == name.Path() && w.NeededPods > 0 }
+		switch reason := object.GetAnnotations()[v1alpha1.BreakGlassAnnotation]; {
+		case reason != "":
+			e.reportWithFix(guardCheck, Warning,
+				inCluster(cluster, remedy.New("after the emergency: %s", e.kubectlCommand("annotate %s %s-", name.Path(), v1alpha1.BreakGlassAnnotation))),
+				"%s can be deleted, because a user has overridden its guard with the reason %+q",
+				name, fault.Truncate(reason, 80))
+		case e.workloads.ByOrdinal[validator].ExpectsPod && slices.ContainsFunc(e.network.Status.Workloads, needsPods):
+			guarded = append(guarded, name)
+		}
+	}
+	if len(seen) > 0 && len(e.network.Status.Workloads) == 0 {
+		e.reportWithFix(guardCheck, Warning, e.pluginCommand(remedy.Verify()), "the status lists no workload yet, so the guard protects none%s", suffix)
+	}
+	if len(guarded) == 0 {
+		return
+	}
+	switch protects, err := admission.Protects(ctx, clients, guarded[0]); {
+	case protects:
+		e.report(guardCheck, OK, "the API server%s denies changes that would stop a bonded validator", suffix)
+	case apierrors.IsForbidden(err):
+		e.report(guardCheck, Unknown, "not checked%s: the check is a dry run, for which you need permission to delete %s", suffix, guarded[0])
+	case err != nil:
+		e.report(guardCheck, Unknown, "not checked%s: %v", suffix, err)
+	default:
+		e.reportWithFix(guardCheck, Failed, inCluster(cluster, remedy.ForceCRDs().Advice()), "%s%s", admission.MissingGuard, suffix)
+	}
+}
+
+func readWorkload(ctx context.Context, clients *kube.Clients, name roster.Workload) (metav1.Object, error) {
+	if name.Kind == roster.Deployment {
+		return clients.Kube.AppsV1().Deployments(clients.Namespace).Get(ctx, name.Name, metav1.GetOptions{})
+	}
+	return clients.Kube.AppsV1().StatefulSets(clients.Namespace).Get(ctx, name.Name, metav1.GetOptions{})
+}
+
+// checkBudgets checks that a guarded PodDisruptionBudget covers the validators of a cluster.
+func (e *examination) checkBudgets(ctx context.Context, cluster string) {
+	suffix := kube.ClusterSuffix(cluster)
+	if e.network.Annotations[v1alpha1.DrainGuardAnnotation] == "off" {
+		e.report(drainsCheck, Differs, "the annotation %s=off disables the drain guard%s", v1alpha1.DrainGuardAnnotation, suffix)
+		return
+	}
+	coverage, err := pdb.ReadCoverage(ctx, e.session.Clients.ForCluster(cluster), e.network)
+	if err != nil {
+		e.report(drainsCheck, Unknown, "not checked%s: %s", suffix, step.ErrorLine(err))
+		return
+	}
+	gaps, missing := coverage.Gaps(), coverage.MissingBudgets()
+	for _, gap := range gaps {
+		e.reportWithFix(drainsCheck, Failed, inCluster(cluster, gap.Advice), "%s", gap.Message)
+	}
+	switch {
+	case len(missing) > 0:
+		e.reportWithFix(drainsCheck, Warning, e.kubectlCommand("logs deployment/rollcall-watch"),
+			"reconcile has not created PodDisruptionBudget %s%s yet, so a drain can halt the chain", fault.JoinNames(missing), suffix)
+	case len(gaps) == 0 && len(coverage.Guarded) > 0:
+		e.report(drainsCheck, OK, "PodDisruptionBudget %s%s is guarded", fault.JoinNames(coverage.Guarded), suffix)
+	}
+}

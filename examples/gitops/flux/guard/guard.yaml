@@ -1,0 +1,1 @@
+../../../../manifests/cluster/guard.yaml
