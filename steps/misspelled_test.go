@@ -133,18 +133,14 @@ func TestEveryTemplateRefusesAnUnknownParameterAndAcceptsItsOwn(t *testing.T) {
 			declared = append(declared, p.Name+"=\"it's\"\n$(HOME) {{x}}")
 		}
 		for _, template := range spec.Templates {
-			if template.ContainerSet == nil || template.Name == "try-image" {
+			if len(template.Sidecars) == 0 {
 				continue
 			}
-			first := template.ContainerSet.Containers[0].Command[0]
+			first := template.Sidecars[0].Command[0]
 			t.Run(name+"/"+template.Name, func(t *testing.T) {
 				require.NoError(t, serving(submitted(name, spec, declared...)).run(t, first))
 
 				err := serving(submitted(name, spec, "claims=x", "Net_work=x")).run(t, first)
-				if first == "release-lock" {
-					require.NoError(t, err, "the exit handler must release the lock")
-					return
-				}
 				requireRefusal(t, err, `"claims"`, `"Net_work"`, "WorkflowTemplate "+name)
 			})
 		}
@@ -247,7 +243,7 @@ func TestAJobRefusesAMisspelledVariable(t *testing.T) {
 		t.Run(variable, func(t *testing.T) {
 			name, _, _ := strings.Cut(variable, "=")
 			requireRefusal(t, serving().run(t, "run", "ROLLCALL_OPERATION=roll", variable), name, "rename it to "+want)
-			require.NoError(t, serving().run(t, "release-lock"), "the exit handler must release the lock")
+			require.NoError(t, serving().run(t, "release-lock"), "a cleanup must work after such an error")
 		})
 	}
 }
@@ -287,18 +283,39 @@ func TestReconcileAndWatchRefuseADryRun(t *testing.T) {
 	}
 }
 
-// kubectl rollcall scale 7 --abandon-delegations submits a scale-up with a parameter of scale-down.
-func TestEveryFlagOfThePluginIsAcceptedByEachTemplateOfItsCommand(t *testing.T) {
-	specs := installedTemplates(t)
-	for _, flagsOf := range operation.All {
-		var parameters []string
-		for _, p := range flagsOf.Parameters() {
-			parameters = append(parameters, p.Name+"=true")
+func TestAnArgumentOfACallIsHonoredOrRefusedByName(t *testing.T) {
+	arguments := func(names ...string) (all wfv1.Arguments) {
+		for _, name := range names {
+			all.Parameters = append(all.Parameters, wfv1.Parameter{Name: name, Value: wfv1.AnyStringPtr("true")})
 		}
-		for _, o := range operation.All {
-			if name := string(o.Name); o.Command.Name == flagsOf.Command.Name {
-				require.NoError(t, serving(submitted(name, specs[name], parameters...)).run(t, "run"), name)
+		return all
+	}
+	ref := func(name string) *wfv1.TemplateRef { return &wfv1.TemplateRef{Name: name, Template: name} }
+	inSteps := func(template string, names ...string) wfv1.Template {
+		return wfv1.Template{Steps: []wfv1.ParallelSteps{{Steps: []wfv1.WorkflowStep{{TemplateRef: ref(template), Arguments: arguments(names...)}}}}}
+	}
+	inDAG := wfv1.Template{DAG: &wfv1.DAGTemplate{Tasks: []wfv1.DAGTask{{TemplateRef: ref("restore-state"), Arguments: arguments("dry-run")}}}}
+	for name, c := range map[string]struct {
+		own, stored wfv1.Template
+		globals     []string
+		refusal     string
+	}{
+		"known arguments":                     {own: inSteps("scale", "validators", "dryRun"), globals: []string{"ticket"}},
+		"the user's template":                 {own: inSteps("notify", "dry-run"), globals: []string{"reason"}},
+		"a misspelled argument":               {own: inSteps("scale", "validators", "dry-run"), refusal: `"dry-run" (the nearest known parameter is dryRun)`},
+		"an argument of another operation":    {own: inSteps("scale-up", "validators", "names"), refusal: `"names"`},
+		"in a DAG":                            {own: inDAG, refusal: `"dry-run"`},
+		"in the user's WorkflowTemplate":      {stored: inSteps("roll", "name"), refusal: "is names"},
+		"a parameter that no argument passes": {own: inSteps("scale-down", "validators"), globals: []string{"dryRun"}, refusal: `"dryRun" does not reach`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := &wfv1.Workflow{Spec: wfv1.WorkflowSpec{Templates: []wfv1.Template{c.own}, Arguments: arguments(c.globals...)}}
+			w.APIVersion, w.Kind, w.Status.StoredTemplates = "argoproj.io/v1alpha1", "Workflow", map[string]wfv1.Template{"namespaced/own/main": c.stored}
+			if err := serving(w).run(t, "run"); c.refusal == "" {
+				require.NoError(t, err)
+			} else {
+				requireRefusal(t, err, c.refusal)
 			}
-		}
+		})
 	}
 }

@@ -22,18 +22,12 @@ func TestEveryPodHasAMainContainerThatPrintsAllItsSteps(t *testing.T) {
 		var w wfv1.WorkflowTemplate
 		require.NoError(t, yaml.Unmarshal(text, &w))
 		for _, template := range w.Spec.Templates {
-			if template.ContainerSet == nil {
+			if len(template.Sidecars) == 0 {
 				continue
 			}
-			name, containers := w.Name+"/"+template.Name, template.ContainerSet.Containers
-			main := containers[len(containers)-1]
-			require.Equal(t, "main", main.Name, name)
-			if template.Name == "try-image" { // it runs no step
-				require.Equal(t, template.Name, containers[0].Name, "the released name of the container")
-				continue
-			}
+			name, main := w.Name+"/"+template.Name, template.Container
 			var steps []string
-			for _, c := range containers[:len(containers)-1] {
+			for _, c := range template.Sidecars {
 				steps = append(steps, c.Command[0])
 				require.Subset(t, c.Env, main.Env, name)
 			}
@@ -55,6 +49,37 @@ func TestEveryTemplateDisablesLogArchiving(t *testing.T) {
 		require.NoError(t, yaml.Unmarshal(text, &w))
 		if w.Kind == "WorkflowTemplate" {
 			require.Equal(t, new(bool), w.Spec.ArchiveLogs, file)
+		}
+	}
+}
+
+// A templateRef takes only the template, and none of the WorkflowTemplate's other fields.
+func TestEveryTemplateCanBeCalledFromAnotherWorkflow(t *testing.T) {
+	t.Parallel()
+	files, err := filepath.Glob("*/*.yaml")
+	require.NoError(t, err)
+	for _, file := range files {
+		text, err := os.ReadFile(file)
+		require.NoError(t, err)
+		var w wfv1.WorkflowTemplate
+		require.NoError(t, yaml.Unmarshal(text, &w))
+		if w.Kind != "WorkflowTemplate" {
+			continue
+		}
+		require.Empty(t, w.Spec.OnExit, "%s leaves the exit handler to the caller", file)
+		inputs := w.GetTemplateByName(w.Name).Inputs
+		require.Len(t, inputs.Parameters, len(w.Spec.Arguments.Parameters), file)
+		for _, p := range w.Spec.Arguments.Parameters {
+			require.Equal(t, p.Value, inputs.GetParameterByName(p.Name).Default, "%s: %s", file, p.Name)
+		}
+		for _, template := range w.Spec.Templates {
+			encoded, err := yaml.Marshal(template)
+			require.NoError(t, err)
+			require.NotContains(t, string(encoded), "workflow.parameters", file)
+			if template.IsPodType() {
+				require.NotEmpty(t, template.ServiceAccountName, file)
+				require.NotNil(t, template.SecurityContext, file)
+			}
 		}
 	}
 }

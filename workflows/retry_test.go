@@ -12,9 +12,6 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// report is how a step ends that has decided something itself.
-const report = `: {"exitCode":5,"message":"waited for the node: context deadline exceeded","step":"stake"}`
-
 // The messages are those of inferFailedReason and podReconciliation in Argo's
 // workflow/controller/operator.go, and of the kubelet and the controllers whose words
 // they pass on.
@@ -33,21 +30,12 @@ func TestARunGoesOnUnlessItHasDecidedItself(t *testing.T) {
 		"lost with its node":                   {"Failed", "pod failed: neither main nor wait container completed successfully", true},
 		"without a word about its containers":  {"Failed", "can't find failed message for pod scale-up-x namespace y", true},
 		"killed":                               {"Failed", "stake: Error (exit code 137)", true},
-		"stopped by a signal":                  {"Failed", "stake: Error (exit code 75)" + `: {"exitCode":75,"message":"stopped by a signal: context deadline exceeded"}`, true},
-		"stopped before it could say anything": {"Failed", "stake: Error (exit code 2)", true},
-		"an outside part that failed":          {"Failed", "plan: Error (exit code 75)" + `: {"exitCode":75,"message":"no node answers: context deadline exceeded"}`, true},
-		"in the words of Argo 3.6":             {"Failed", "Error (exit code 75)", true},
+		"stopped by a signal":                  {"Failed", "main: Error (exit code 75): stopped by a signal: a node exited with (exit code 1): x", true},
+		"stopped before it could say anything": {"Failed", "main: Error (exit code 2)", true},
 		"deleted just after a step's success":  {"Failed", `scale: Error (exit code 2): {"exitCode":0,"message":"5 pods","step":"scale"}`, true},
-		"signaled again after its report":      {"Failed", `scale: Error (exit code 2): {"exitCode":75,"message":"stopped by a signal"}`, true},
-		"cleaned up after a kill":              {"Failed", `scale: Error (exit code 2): {"exitCode":0,"message":"skipped: plan was interrupted"}`, true},
-		"cleaned up after a failure":           {"Failed", `scale: Error (exit code 2): {"exitCode":0,"message":"skipped: plan did not succeed"}`, false},
-		"bad configuration":                    {"Failed", "plan: Error (exit code 2)" + report, false},
-		"a busy lock":                          {"Failed", "acquire-lock: Error (exit code 3)" + report, false},
-		"refused":                              {"Failed", "stake: Error (exit code 5)" + report, false},
-		"timed out":                            {"Failed", "Error (exit code 6)" + report, false},
-		"too little memory":                    {"Failed", "stake: OOMKilled (exit code 137)", false},
-		"the pod's deadline":                   {"Failed", "Pod was active on the node longer than the specified deadline", false},
-		"the workflow's deadline":              {"Failed", "Step exceeded its deadline", false},
+		"bad configuration":                    {"Failed", "main: Error (exit code 2): unknown parameter", false},
+		"a busy lock":                          {"Failed", "main: Error (exit code 3): the lock is held", false},
+		"timed out":                            {"Failed", "main: Error (exit code 6): no block", false},
 	} {
 		for template, strategy := range strategies(t) {
 			again, err := argoexpr.EvalBool(strategy.Expression, map[string]any{"lastRetry": map[string]any{"status": c.status, "message": c.message}})
@@ -57,7 +45,7 @@ func TestARunGoesOnUnlessItHasDecidedItself(t *testing.T) {
 	}
 }
 
-// strategies are the retry strategies of all templates that have a pod, each of which
+// strategies are the retry strategies of all templates that run steps, each of which
 // must have one with a limit.
 func strategies(t *testing.T) map[string]*wfv1.RetryStrategy {
 	t.Helper()
@@ -73,7 +61,7 @@ func strategies(t *testing.T) map[string]*wfv1.RetryStrategy {
 			continue
 		}
 		for _, template := range w.Spec.Templates {
-			if template.ContainerSet == nil {
+			if len(template.Sidecars) == 0 {
 				continue
 			}
 			name := w.Name + "/" + template.Name

@@ -27,7 +27,8 @@ type RunReference struct {
 	// +kubebuilder:validation:MaxLength=253
 	// +optional
 	Cluster string `json:"cluster,omitempty"`
-	// UID of the Workflow, Job or Pod, or a random UID for a run without such an object.
+	// UID of the Workflow, Job or Pod, or a random UID for a run without such an object. For one step of a user's
+	// Workflow, a slash and an ID of that step follow.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=128
 	UID string `json:"uid"`

@@ -488,6 +488,25 @@ type Operation struct {
 	// +kubebuilder:validation:MaxLength=253
 	// +optional
 	User string `json:"user,omitempty"`
+	// Reason is why the user started the run.
+	// +kubebuilder:validation:MaxLength=256
+	// +optional
+	Reason string `json:"reason,omitempty"`
+	// Changed are the first 100 nodes that the operation has staked, unstaked or restarted. Unless it has succeeded,
+	// these are the nodes of its plan.
+	// +kubebuilder:validation:MaxItems=100
+	// +listType=atomic
+	// +optional
+	Changed []string `json:"changed,omitempty"`
+	// Height of the chain when the operation ended.
+	// +optional
+	Height int64 `json:"height,omitempty"`
+	// Bonded is the number of bonded validators when the operation ended.
+	// +optional
+	Bonded int32 `json:"bonded,omitempty"`
+	// Signing is the number of validators that signed when the operation ended.
+	// +optional
+	Signing int32 `json:"signing,omitempty"`
 	// Token is the fencing token of the run.
 	Token int64 `json:"token"`
 	// StartedAt is the time at which the operation started.
@@ -671,6 +690,9 @@ type ValidatorNetworkStatus struct {
 	// LastOperation is the operation in progress, or the most recent operation.
 	// +optional
 	LastOperation *Operation `json:"lastOperation,omitempty"`
+	// LastRequest is the newest request for a validator count. A run with an older request is refused.
+	// +optional
+	LastRequest *CountRequest `json:"lastRequest,omitempty"`
 	// History lists the most recent earlier operations, newest first.
 	// +kubebuilder:validation:MaxItems=20
 	// +listType=atomic

@@ -8,14 +8,12 @@ import (
 	"syscall"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/internal/step/spool"
 )
 
-// printLog prints the logs of the named steps, each of which runs in its own container of an Argo Workflow's pod. printLog itself runs in the
-// container "main", whose log Argo shows by default.
-//
-// It exits with 0 even if a step fails. Argo stops all containers when one of them fails, and the exit code of the first failed
-// container determines whether Argo retries. That exit code must come from the step, not from printLog.
+// printLog runs in the container "main" of an Argo Workflow's pod, whose other containers each run one of the named steps. Argo takes the
+// pod's log, outputs and result from this container. So it prints the steps' logs, and exits with the code of the step that has failed.
 func printLog(steps []string) int {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
@@ -28,5 +26,16 @@ func printLog(steps []string) int {
 	if err := dir.Print(ctx, os.Stderr, steps); err != nil {
 		fmt.Fprintf(os.Stderr, "warning: cannot print the log of the steps: %v; read it with: argo logs WORKFLOW -c %s\n", err, steps[0])
 	}
-	return int(fault.OK)
+	report, err := dir.Conclude(steps)
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "warning: cannot write the output parameters:", err)
+	}
+	if report.Error == nil {
+		return int(fault.OK)
+	}
+	fmt.Fprint(os.Stderr, report.Error.Report())
+	if err := step.WriteTerminationText(report.Error.Text); err != nil {
+		fmt.Fprintln(os.Stderr, "warning: cannot write the termination message:", err)
+	}
+	return int(report.Error.ExitCode)
 }

@@ -23,7 +23,7 @@ func (n *Name) UnmarshalText(text []byte) error {
 		return nil
 	}
 	var names []string
-	for _, op := range All {
+	for _, op := range Submittable() {
 		names = append(names, string(op.Name))
 	}
 	last := len(names) - 1
@@ -94,6 +94,9 @@ type Step struct {
 // Find returns the operation with a name, and whether it exists. For an unknown name, such as a name that a later release has recorded, it
 // returns an operation without steps whose Boolean properties are all false.
 func Find[T ~string](name T) (Operation, bool) {
+	if Name(name) == Scale {
+		return scaleOperation, true
+	}
 	i := slices.IndexFunc(All, func(o Operation) bool { return o.Name == Name(name) })
 	if i < 0 {
 		return Operation{Name: Name(name)}, false
@@ -138,5 +141,13 @@ func (o Operation) StepNames() []string {
 	return names
 }
 
-// AllWithTemplates returns everything that has a WorkflowTemplate: all operations, and Repair.
-func AllWithTemplates() []Operation { return append(slices.Clone(All), Repair()) }
+// AllWithTemplates returns everything that has a WorkflowTemplate: all that a user can submit, and Repair.
+func AllWithTemplates() []Operation { return append(Submittable(), Repair()) }
+
+// NodeOfSubmission returns what Argo appends to the name of a submitted Workflow to name the step that runs the operation.
+func (o Operation) NodeOfSubmission() string {
+	if o.WaitsForHeight {
+		return "[2].run" // after the trial of the image
+	}
+	return "[0].run"
+}

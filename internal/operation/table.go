@@ -133,7 +133,7 @@ var confirmUnstaking = &Confirmation{Consequence: "This unstakes TARGET. The sta
 var scaleCommand = Command{
 	Name: "scale", Argument: ParamValidators, ArgsUsage: "N",
 	Short: "Scale the validator set to N validators",
-	Notes: "The command chooses scale-up or scale-down, whichever leads to N validators.",
+	Notes: "Once it has the lock, the run chooses scale-up or scale-down, whichever leads to N validators.\nOf two requests for a count, the older never takes effect after the newer.",
 	Example: `  kubectl rollcall scale 5 --reason "more capacity"
   kubectl rollcall scale 7 --ready-timeout 30m   # nodes are provisioned slowly`,
 }

@@ -2,6 +2,7 @@ package runs
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"regexp"
@@ -12,6 +13,7 @@ import (
 	wfv1 "github.com/argoproj/argo-workflows/v3/pkg/apis/workflow/v1alpha1"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/step/spool"
 	"github.com/rollcall-dev/rollcall/internal/step/termination"
 )
 
@@ -63,6 +65,9 @@ func (f Failure) AsError(headline string) error {
 // code, so it reports no structured failure.
 const TryImageTemplate = "try-image"
 
+// TryImageAccount is the ServiceAccount of that pod.
+const TryImageAccount = "rollcall-try"
+
 // IsLockBusy reports whether the run ended because another run holds the network's lock, or because another run has
 // acquired the lock after this run's plan was made.
 func (o Outcome) IsLockBusy() bool { return o.Code == fault.LockBusy }
@@ -86,13 +91,13 @@ func outcomeOf(w *wfv1.Workflow) Outcome {
 			Cause:   oneLine(pod.Message),
 		}}
 	default:
-		outcome.Failure = podFailure(w, pod)
+		outcome.Failure = podFailure(pod)
 	}
 	return outcome
 }
 
 // failedPod returns the pod that made the Workflow fail. A "node" here is an entry of Argo's status.nodes, not a
-// Kubernetes node. Attempts that were retried do not count, and the exit handler counts only if nothing else failed.
+// Kubernetes node. Attempts that were retried do not count, and a user's exit handler counts only if nothing else failed.
 func failedPod(w *wfv1.Workflow) (pod wfv1.NodeStatus, found bool) {
 	retried := map[string]bool{}
 	for _, node := range w.Status.Nodes {
@@ -117,20 +122,23 @@ func failedPod(w *wfv1.Workflow) (pod wfv1.NodeStatus, found bool) {
 	return pod, found
 }
 
-// podFailure returns the failure that a step in the pod has reported. Argo copies the pod's message from the first
-// container that has an exit code. That can be a container that Argo itself has killed during its cleanup, and not the
-// step that failed. In that case the other containers are searched.
-func podFailure(w *wfv1.Workflow, pod wfv1.NodeStatus) Failure {
-	failure := parseFailure(pod.Message)
-	if failure.Code != fault.OK {
-		return failure
-	}
-	for _, id := range slices.Sorted(maps.Keys(w.Status.Nodes)) {
-		if n := w.Status.Nodes[id]; n.Type == wfv1.NodeTypeContainer && strings.HasPrefix(n.Name, pod.Name+".") {
-			if reported := parseFailure(n.Message); reported.Code != fault.OK {
-				return reported
+// podFailure returns the failure that a step in the pod has reported, or else Argo's message about the pod.
+func podFailure(pod wfv1.NodeStatus) Failure {
+	if pod.Outputs != nil {
+		for _, output := range pod.Outputs.Parameters {
+			var report spool.Report
+			if output.Name == spool.ReportOutput && json.Unmarshal([]byte(output.GetValue()), &report) == nil && report.Error != nil {
+				return reportedFailure(*report.Error)
 			}
 		}
+	}
+	return parseFailure(pod.Message)
+}
+
+func reportedFailure(reported termination.Message) Failure {
+	failure := Failure{reported.ExitCode, reported.Report()}
+	if reported.Step != "" && reported.Step != "run" { // the command "run" executes all steps, and its message already names the failed step
+		failure.Report.Summary = reported.Step + ": " + failure.Report.Summary
 	}
 	return failure
 }
@@ -155,11 +163,7 @@ func parseFailure(message string) Failure {
 func containerFailure(reason string, exitCode int, message string) Failure {
 	reported, isReport := termination.Decode(message)
 	if isReport && reported.ExitCode != fault.OK {
-		failure := Failure{reported.ExitCode, reported.Report()}
-		if reported.Step != "" && reported.Step != "run" { // the command "run" executes all steps, and its message already names the failed step
-			failure.Report.Summary = reported.Step + ": " + failure.Report.Summary
-		}
-		return failure
+		return reportedFailure(reported)
 	}
 	failure := failureWithoutCode(fmt.Sprintf("%s (exit code %d)", reason, exitCode))
 	if message != "" && !strings.HasPrefix(message, "{") {

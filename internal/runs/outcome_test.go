@@ -72,9 +72,13 @@ func TestAFailedWorkflowHasTheCodeAndTheMessageOfItsLastAttempt(t *testing.T) {
 		"a trial failed": {func(w *wfv1.Workflow) {
 			attempts(w, "w[1].try-image", TryImageTemplate, "Pod was active on the node longer than the specified deadline")
 		}, fault.Config, "image chain:v2 does not run on node worker-1: Pod was active on the node longer than the specified deadline"},
-		"Argo killed a container that had succeeded": {func(w *wfv1.Workflow) {
-			attempts(w, "w", "scale-up", `load-keys: Error (exit code 2): {"exitCode":0,"message":"left out","step":"load-keys"}`)
-			w.Status.Nodes["container"] = wfv1.NodeStatus{Name: "w(0).acquire-lock", Type: wfv1.NodeTypeContainer, Message: busy}
+		"the template's report": {func(w *wfv1.Workflow) {
+			attempts(w, "w", "scale-up", "main: Error (exit code 3): the lock")
+			pod := w.Status.Nodes["w(0)"]
+			pod.Outputs = &wfv1.Outputs{Parameters: []wfv1.Parameter{
+				{Name: "report", Value: wfv1.AnyStringPtr(`{"error":{"exitCode":3,"message":"the lock is held","step":"acquire-lock"}}`)},
+			}}
+			w.Status.Nodes["w(0)"] = pod
 		}, fault.LockBusy, "acquire-lock: the lock is held"},
 		"terminated between two attempts": {func(w *wfv1.Workflow) {
 			attempts(w, "w", "run", evicted)

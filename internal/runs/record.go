@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
@@ -12,9 +13,9 @@ import (
 // ValidatorNetwork's status, which is authoritative. Argo can report success for a pod that was lost with its
 // Kubernetes node, and failure for a run that has done all its work.
 //
-// operation is the operation that the run was submitted for. Do not call CorrectedByStatus for a dry run, which the status does not record.
-func (o Outcome) CorrectedByStatus(n *v1alpha1.ValidatorNetwork, operation string) Outcome {
-	recorded := findRecordedOperation(n, o.UID, operation)
+// name is the operation that the run was submitted for. Do not call CorrectedByStatus for a dry run, which the status does not record.
+func (o Outcome) CorrectedByStatus(n *v1alpha1.ValidatorNetwork, name operation.Name) Outcome {
+	recorded := network.FindOperation(n, o.UID, name)
 	switch {
 	case recorded == nil && o.Succeeded:
 		o.Succeeded, o.Failure = false, failureWithoutCode("the pod is reported as succeeded, but the ValidatorNetwork's status has no such run")
@@ -32,21 +33,9 @@ func (o Outcome) CorrectedByStatus(n *v1alpha1.ValidatorNetwork, operation strin
 }
 
 // FindSucceededOperation returns the status entry of a run's operation if the operation has succeeded, and nil otherwise.
-func FindSucceededOperation(n *v1alpha1.ValidatorNetwork, uid, operation string) *v1alpha1.Operation {
-	if op := findRecordedOperation(n, uid, operation); op != nil && op.Phase == v1alpha1.OperationSucceeded {
+func FindSucceededOperation(n *v1alpha1.ValidatorNetwork, uid string, name operation.Name) *v1alpha1.Operation {
+	if op := network.FindOperation(n, uid, name); op != nil && op.Phase == v1alpha1.OperationSucceeded {
 		return op
-	}
-	return nil
-}
-
-// findRecordedOperation returns the newest status entry of a run's operation. The run's UID alone is not enough,
-// because one run can record two operations: for example, an upgrade that stops the chain at a given height first
-// records a rolling restart, and then the upgrade itself.
-func findRecordedOperation(n *v1alpha1.ValidatorNetwork, uid, operation string) *v1alpha1.Operation {
-	for _, op := range network.OperationsNewestFirst(n) {
-		if op.Run.UID == uid && op.Type == operation {
-			return &op
-		}
 	}
 	return nil
 }

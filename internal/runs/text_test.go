@@ -13,7 +13,7 @@ func TestAStepGetsTheTextOfAWorkflowParameter(t *testing.T) {
 	for _, reason := range []string{"{{workflow.uid}}", "{{=1+1}}", "{{{ open", `"a" 'b' \c`, "two\nlines", "{one}", "Ünï 🙂"} {
 		parameters := map[string]string{operation.ParamReason: reason}
 		require.NoError(t, requirePrintable(parameters), reason)
-		w := Request{Parameters: parameters}.newWorkflow("roll-1", "")
+		w := Request{Parameters: parameters}.newWorkflow("roll-1")
 		submitted := w.Spec.Arguments.GetParameterByName(operation.ParamReason).Value.String()
 		require.NotContains(t, submitted, "{{", "Argo begins a tag there")
 

@@ -120,7 +120,7 @@ func (w *Workflows) Submit(ctx context.Context, request Request) (Run, error) {
 		if i > 0 {
 			run.Name = fmt.Sprintf("%s-%d", run.Name, i+1)
 		}
-		wf, err := w.create(ctx, request.newWorkflow(run.Name, fasterEntrypoint(template)))
+		wf, err := w.create(ctx, request.newWorkflow(run.Name))
 		if err == nil {
 			run.UID = string(wf.UID)
 			return run, nil
@@ -154,13 +154,13 @@ func requirePrintable(parameters map[string]string) error {
 	return nil
 }
 
-func (r Request) newWorkflow(name, entrypoint string) *wfv1.Workflow {
+func (r Request) newWorkflow(name string) *wfv1.Workflow {
 	labels := map[string]string{NetworkLabel: ShortenName(r.Network, validation.LabelValueMaxLength)}
 	wf := &wfv1.Workflow{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: labels}}
 	if r.InstanceID != nil && *r.InstanceID != "" {
 		wf.Labels[instanceLabel] = *r.InstanceID
 	}
-	wf.Spec.WorkflowTemplateRef, wf.Spec.Entrypoint = &wfv1.WorkflowTemplateRef{Name: r.Template}, entrypoint
+	wf.Spec.WorkflowTemplateRef = &wfv1.WorkflowTemplateRef{Name: r.Template}
 	add := func(name, value string) {
 		parameter := wfv1.Parameter{Name: name, Value: wfv1.AnyStringPtr(operation.EscapeArgoTags(value))}
 		wf.Spec.Arguments.Parameters = append(wf.Spec.Arguments.Parameters, parameter)

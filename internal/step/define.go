@@ -129,14 +129,18 @@ func (d Definition[C]) Run(ctx context.Context, log *slog.Logger) (Result, error
 	if err := LoadFromEnvironment(&config); err != nil {
 		return Result{}, err
 	}
+	d.commonOf(&config).identifyCall()
 	session, err := openFromEnvironment(d.name, *d.commonOf(&config), log)
 	if err != nil {
 		return Result{}, err
 	}
-	if err := session.checkInputs(ctx, d.requirements); err != nil {
-		return Result{}, err
+	var result Result
+	err = session.checkInputs(ctx, d.requirements)
+	if err == nil {
+		result, err = d.execute(ctx, session, config)
 	}
-	return d.execute(ctx, session, config)
+	session.publishRecord(ctx, err != nil)
+	return result, err
 }
 
 // In implements Step.

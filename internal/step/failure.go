@@ -134,7 +134,7 @@ func (s *Session) endedLockHolder(ctx context.Context) string {
 }
 
 // recordFailure writes a step's failure to the ValidatorNetwork's status, unless another run has taken over the lock.
-// It also releases the lock if the run ends here, so that other runs need not wait for Argo's exit handler or for the
+// It also releases the lock if the run ends here, so that other runs need not wait for the end of its Workflow or for the
 // lock's TTL. The run ends here if a retry would not help, or if a signal has canceled ctx.
 func (s *Session) recordFailure(ctx context.Context, err error) {
 	code := fault.CodeOf(err)
@@ -157,6 +157,7 @@ func (s *Session) recordFailure(ctx context.Context, err error) {
 		}
 		if changed && observed != nil {
 			network.RecordSigningState(n, observed)
+			network.RecordOutcome(n, s.Common.RunUID, observed.Height)
 		}
 		if isFinal && n.Status.LockHolder != "" {
 			n.Status.LockHolder, changed = "", true

@@ -334,10 +334,14 @@ func (s *Session) RunReference() v1alpha1.RunReference {
 	return v1alpha1.RunReference{APIVersion: apiVersion, Kind: common.RunKind, Name: common.RunName, UID: common.RunUID, Cluster: common.Cluster}
 }
 
+// maxRecordedReason leaves room for an ellipsis below the CRD's limit.
+const maxRecordedReason = 250
+
 // OperationRecord returns the record of this run for status.lastOperation.
 func (s *Session) OperationRecord(desiredCount int32, token int64) v1alpha1.Operation {
 	return v1alpha1.Operation{
 		Type: string(s.Common.Operation), Validators: desiredCount, Step: s.Step, Run: s.RunReference(), User: s.user(), Token: token,
+		Reason: fault.Truncate(s.Common.Reason, maxRecordedReason),
 	}
 }
 

@@ -22,6 +22,12 @@ func TestTheReadableLogEndsWithTheResultOrTheCause(t *testing.T) {
 		require.EqualValues(t, fault.CodeOf(s.err), step.Main(s, nil))
 		var out strings.Builder
 		require.NoError(t, spool.FromEnvironment().Print(t.Context(), &out, []string{s.Name()}))
+		report, err := spool.FromEnvironment().Conclude([]string{s.Name()})
+		require.NoError(t, err)
+		if report.Error != nil {
+			require.Equal(t, fault.Refused, report.Error.ExitCode)
+			out.WriteString(report.Error.Report().String())
+		}
 		require.Equal(t, want, out.String())
 	}
 }

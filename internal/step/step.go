@@ -28,6 +28,7 @@ import (
 	"k8s.io/klog/v2"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/proxy"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/step/spool"
@@ -127,7 +128,9 @@ func reportAndExitCode(s Step, result Result, err error, logCopy spool.Dir) int 
 			fmt.Fprintln(textStream(), text)
 		}
 		log.Error(ErrorLine(err), "exitCode", int(code), "reason", code.String(), RemediesAttr(message.Commands))
-		fmt.Fprint(logCopy, fault.Describe(err))
+		if err := logCopy.RecordFailure(message); err != nil {
+			log.Warn("cannot pass the error to the container main", "error", err)
+		}
 		return int(code)
 	}
 	for _, name := range slices.Sorted(maps.Keys(result.Outputs)) {
@@ -231,6 +234,14 @@ func writeOutputs(message termination.Message) (complete bool, err error) {
 		}
 	}
 	return complete, errors.Join(errs...)
+}
+
+// WriteTerminationText writes a termination message in plain text, if the process has a file for it.
+func WriteTerminationText(text string) error {
+	if path := terminationPath(); path != "" {
+		return os.WriteFile(path, []byte(operation.EscapeArgoTags(text)), 0o644)
+	}
+	return nil
 }
 
 // terminationPath returns the path of the container's termination log, or "" if there is none.

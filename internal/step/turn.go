@@ -109,7 +109,7 @@ func (t *turn) await(ctx context.Context) (skipReason string, err error) {
 }
 
 // skip records that this step is skipped, and returns the reason. previousState is the final state of the previous
-// step. The workflows' retry expression matches the returned text, to retry only after an interruption.
+// step.
 func (t *turn) skip(previousState string) string {
 	if previousState == turnFailed {
 		_ = t.writeState(turnFailed) // if this write fails, the next step is still skipped

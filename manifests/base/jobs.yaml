@@ -5,6 +5,97 @@
 apiVersion: batch/v1
 kind: CronJob
 metadata:
+  name: scale
+  annotations:
+    rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
+    rollcall.dev/crd-revision: "7"
+spec:
+  schedule: "0 0 1 1 *"
+  suspend: true
+  successfulJobsHistoryLimit: 20
+  failedJobsHistoryLimit: 20
+  concurrencyPolicy: Forbid
+  jobTemplate:
+    spec:
+      backoffLimit: 3
+      # Each wait has its own timeout, such as ROLLCALL_READY_TIMEOUT. This deadline ends only a Job
+      # whose pod never starts.
+      activeDeadlineSeconds: 86400
+      ttlSecondsAfterFinished: 86400
+      podFailurePolicy:
+        rules:
+          # A pod that is evicted or lost with its node is always replaced.
+          - action: Ignore
+            onPodConditions:
+              - {type: DisruptionTarget, status: "True"}
+          # A retry cannot fix these exit codes.
+          - action: FailJob
+            onExitCodes: {containerName: run, operator: In, values: [2, 3, 4, 5, 7, 8]}
+      template:
+        metadata:
+          labels:
+            app.kubernetes.io/name: rollcall
+            app.kubernetes.io/part-of: rollcall
+          annotations:
+            # The steps connect directly to the API server and the nodes. A mesh sidecar would outlive them.
+            sidecar.istio.io/inject: "false"
+            linkerd.io/inject: disabled
+        spec:
+          restartPolicy: Never
+          serviceAccountName: rollcall
+          automountServiceAccountToken: true
+          enableServiceLinks: false
+          terminationGracePeriodSeconds: 30
+          securityContext:
+            runAsNonRoot: true
+            runAsUser: 65532
+            runAsGroup: 65532
+            seccompProfile: {type: RuntimeDefault}
+          containers:
+            - name: run
+              image: rollcall
+              command: [run]
+              env:
+                - {name: ROLLCALL_OPERATION, value: scale}
+                - {name: ROLLCALL_LOCK_WAIT, value: 10m}
+                - {name: ROLLCALL_READY_TIMEOUT, value: 10m}
+                - {name: ROLLCALL_TROUBLE_AFTER, value: 45s}
+                - {name: ROLLCALL_RUN_KIND, value: Job}
+                - name: ROLLCALL_RUN_NAME
+                  valueFrom: {fieldRef: {fieldPath: "metadata.labels['batch.kubernetes.io/job-name']"}}
+                - name: ROLLCALL_RUN_UID
+                  valueFrom: {fieldRef: {fieldPath: "metadata.labels['batch.kubernetes.io/controller-uid']"}}
+                - name: ROLLCALL_POD
+                  valueFrom: {fieldRef: {fieldPath: metadata.name}}
+                - name: ROLLCALL_HOST
+                  valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
+                - name: ROLLCALL_CLUSTER
+                  valueFrom: {configMapKeyRef: {name: rollcall-cluster, key: name, optional: true}}
+              envFrom:
+                # Settings for all of Rollcall's pods, such as an HTTP proxy.
+                - configMapRef: {name: rollcall-settings, optional: true}
+                - secretRef: {name: rollcall-settings, optional: true}
+              volumeMounts:
+                - {name: clusters, mountPath: /etc/rollcall/clusters, readOnly: true}
+                - {name: ca, mountPath: /etc/rollcall/ca, readOnly: true}
+              securityContext:
+                allowPrivilegeEscalation: false
+                readOnlyRootFilesystem: true
+                capabilities: {drop: [ALL]}
+              resources:
+                requests: {cpu: 10m, memory: 24Mi}
+                limits: {memory: 128Mi}
+          volumes:
+            # The kubeconfig of the member clusters, for a network with spec.clusters.
+            - name: clusters
+              secret: {secretName: rollcall-clusters, optional: true}
+            # Private certificate authorities, for HTTPS endpoints.
+            - name: ca
+              configMap: {name: rollcall-ca, optional: true}
+---
+apiVersion: batch/v1
+kind: CronJob
+metadata:
   name: scale-up
   annotations:
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.

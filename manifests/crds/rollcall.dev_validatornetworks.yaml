@@ -1193,6 +1193,20 @@ spec:
                 items:
                   description: Operation is one run of Rollcall on the network.
                   properties:
+                    bonded:
+                      description: Bonded is the number of bonded validators when
+                        the operation ended.
+                      format: int32
+                      type: integer
+                    changed:
+                      description: |-
+                        Changed are the first 100 nodes that the operation has staked, unstaked or restarted. Unless it has succeeded,
+                        these are the nodes of its plan.
+                      items:
+                        type: string
+                      maxItems: 100
+                      type: array
+                      x-kubernetes-list-type: atomic
                     failure:
                       description: Failure classifies the failure that Message describes.
                       properties:
@@ -1227,6 +1241,10 @@ spec:
                       description: FinishedAt is the time at which the operation ended.
                       format: date-time
                       type: string
+                    height:
+                      description: Height of the chain when the operation ended.
+                      format: int64
+                      type: integer
                     message:
                       description: Message is a one-line summary of the result.
                       maxLength: 1024
@@ -1248,6 +1266,10 @@ spec:
                         PodsRestored is true if the chain halted after the operation had stopped the pods of unstaked
                         validators, and the operation started those pods again. Reconcile then leaves them running.
                       type: boolean
+                    reason:
+                      description: Reason is why the user started the run.
+                      maxLength: 256
+                      type: string
                     retries:
                       description: Retries is the number of earlier attempts of the
                         same run.
@@ -1284,14 +1306,20 @@ spec:
                           maxLength: 63
                           type: string
                         uid:
-                          description: UID of the Workflow, Job or Pod, or a random
-                            UID for a run without such an object.
+                          description: |-
+                            UID of the Workflow, Job or Pod, or a random UID for a run without such an object. For one step of a user's
+                            Workflow, a slash and an ID of that step follow.
                           maxLength: 128
                           minLength: 1
                           type: string
                       required:
                       - uid
                       type: object
+                    signing:
+                      description: Signing is the number of validators that signed
+                        when the operation ended.
+                      format: int32
+                      type: integer
                     startedAt:
                       description: StartedAt is the time at which the operation started.
                       format: date-time
@@ -1335,6 +1363,20 @@ spec:
                 description: LastOperation is the operation in progress, or the most
                   recent operation.
                 properties:
+                  bonded:
+                    description: Bonded is the number of bonded validators when the
+                      operation ended.
+                    format: int32
+                    type: integer
+                  changed:
+                    description: |-
+                      Changed are the first 100 nodes that the operation has staked, unstaked or restarted. Unless it has succeeded,
+                      these are the nodes of its plan.
+                    items:
+                      type: string
+                    maxItems: 100
+                    type: array
+                    x-kubernetes-list-type: atomic
                   failure:
                     description: Failure classifies the failure that Message describes.
                     properties:
@@ -1368,6 +1410,10 @@ spec:
                     description: FinishedAt is the time at which the operation ended.
                     format: date-time
                     type: string
+                  height:
+                    description: Height of the chain when the operation ended.
+                    format: int64
+                    type: integer
                   message:
                     description: Message is a one-line summary of the result.
                     maxLength: 1024
@@ -1389,6 +1435,10 @@ spec:
                       PodsRestored is true if the chain halted after the operation had stopped the pods of unstaked
                       validators, and the operation started those pods again. Reconcile then leaves them running.
                     type: boolean
+                  reason:
+                    description: Reason is why the user started the run.
+                    maxLength: 256
+                    type: string
                   retries:
                     description: Retries is the number of earlier attempts of the
                       same run.
@@ -1425,14 +1475,20 @@ spec:
                         maxLength: 63
                         type: string
                       uid:
-                        description: UID of the Workflow, Job or Pod, or a random
-                          UID for a run without such an object.
+                        description: |-
+                          UID of the Workflow, Job or Pod, or a random UID for a run without such an object. For one step of a user's
+                          Workflow, a slash and an ID of that step follow.
                         maxLength: 128
                         minLength: 1
                         type: string
                     required:
                     - uid
                     type: object
+                  signing:
+                    description: Signing is the number of validators that signed when
+                      the operation ended.
+                    format: int32
+                    type: integer
                   startedAt:
                     description: StartedAt is the time at which the operation started.
                     format: date-time
@@ -1461,6 +1517,33 @@ spec:
                 - run
                 - token
                 - type
+                - validators
+                type: object
+              lastRequest:
+                description: LastRequest is the newest request for a validator count.
+                  A run with an older request is refused.
+                properties:
+                  by:
+                    description: By names the run, or the client that has edited the
+                      count.
+                    maxLength: 512
+                    type: string
+                  runUID:
+                    description: RunUID is empty for an edit.
+                    maxLength: 128
+                    type: string
+                  time:
+                    description: Time at which the run was submitted, or the count
+                      was edited.
+                    format: date-time
+                    type: string
+                  validators:
+                    description: Validators is the requested count.
+                    format: int32
+                    type: integer
+                required:
+                - by
+                - time
                 - validators
                 type: object
               lockHolder:

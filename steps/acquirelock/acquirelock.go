@@ -3,7 +3,8 @@
 //
 // The step takes no lock and changes nothing if its parameters are invalid or the StatefulSets
 // belong to another ValidatorNetwork. On success, this run holds the lock and the
-// ValidatorNetwork's status records the operation and its user. The step is idempotent.
+// ValidatorNetwork's status records the operation and its user. The step is idempotent. It refuses a request for a count
+// if another count was requested later.
 //
 // It does not renew the lock. Each later step renews the lock while it runs, and the TTL covers
 // the gaps between steps.
@@ -60,7 +61,8 @@ func acquire(ctx context.Context, s *step.Session, cfg Config) (step.Result, err
 		return step.Result{}, err
 	}
 	if cfg.DryRun {
-		return step.Result{Message: "dry run: the lock is not acquired"}, nil
+		chooseDirection(s, workloads)
+		return step.Result{Message: "dry run: the lock is not acquired", Outputs: map[string]string{OperationOutput: string(s.Common.Operation)}}, nil
 	}
 	networkLock, err := s.NewLock(s.Network)
 	if err != nil {
@@ -78,14 +80,7 @@ func acquire(ctx context.Context, s *step.Session, cfg Config) (step.Result, err
 			WithAdvice("check the current state with %s before you retry", remedy.Status())
 		return step.Result{}, errors.Join(err, heldLock.Release(context.WithoutCancel(ctx)))
 	}
-	// A ValidatorNetwork that was deleted and recreated has lost its status, and with it the desired validator count.
-	// It looks like a new network, but must keep the validators that are running. The lock outlives the
-	// ValidatorNetwork, so a previous fencing token above 0 shows that the network is not new.
-	countInputs := network.CountInputs{LockToken: heldLock.Token() - 1}
-	countInputs.RunningValidators, err = countCurrentValidators(ctx, s, workloads, countInputs.LockToken)
-	if err == nil {
-		err = s.SelectValidators(ctx, countInputs)
-	}
+	lastRequest, err := selectGoal(ctx, s, workloads, heldLock.Token()-1)
 	if err != nil {
 		return step.Result{}, errors.Join(err, heldLock.Release(context.WithoutCancel(ctx)))
 	}
@@ -105,6 +100,7 @@ func acquire(ctx context.Context, s *step.Session, cfg Config) (step.Result, err
 		} else {
 			network.BeginOperation(n, op, s.Now())
 		}
+		n.Status.LastRequest = lastRequest
 		if !cfg.Repair {
 			network.ResetAttempts(n)
 		}
@@ -126,8 +122,44 @@ func acquire(ctx context.Context, s *step.Session, cfg Config) (step.Result, err
 	s.RecordEvent(ctx, network.EventNormal, "Started", msg)
 	return step.Result{
 		Message: msg,
-		Outputs: map[string]string{"token": strconv.FormatInt(heldLock.Token(), 10), "lock-id": heldLock.ID(), "validators": strconv.Itoa(desiredCount)},
+		Outputs: map[string]string{
+			"token": strconv.FormatInt(heldLock.Token(), 10), "lock-id": heldLock.ID(), "validators": strconv.Itoa(desiredCount), OperationOutput: op.Type,
+		},
 	}, nil
+}
+
+// OperationOutput is the output with the run's operation. For the operation scale, that is scale-up or scale-down.
+const OperationOutput = "operation"
+
+// selectGoal selects the run's operation and validators under the lock. It returns the new status.lastRequest.
+func selectGoal(ctx context.Context, s *step.Session, workloads *workload.NodeStates, previousToken int64) (_ *v1alpha1.CountRequest, err error) {
+	if previousToken != s.Network.Status.Token || s.Network.Status.LockHolder != "" { // another run may have changed the network since it was read
+		if err := s.ReadNetwork(ctx); err != nil {
+			return nil, err
+		}
+		if workloads, err = s.Workload.List(ctx); err != nil {
+			return nil, err
+		}
+	}
+	// A ValidatorNetwork that was deleted and recreated has lost its status, and with it the desired validator count.
+	// It looks like a new network, but must keep the validators that are running. The lock outlives the
+	// ValidatorNetwork, so a previous fencing token above 0 shows that the network is not new.
+	countInputs := network.CountInputs{LockToken: previousToken}
+	if countInputs.RunningValidators, err = countCurrentValidators(ctx, s, workloads, previousToken); err != nil {
+		return nil, err
+	}
+	if err := s.SelectValidators(ctx, countInputs); err != nil {
+		return nil, err
+	}
+	chooseDirection(s, workloads)
+	return admitRequest(ctx, s)
+}
+
+// chooseDirection turns the operation scale into a scale-up or a scale-down.
+func chooseDirection(s *step.Session, workloads *workload.NodeStates) {
+	if s.Common.Operation == operation.Scale {
+		s.Common.Operation = network.ScaleDirection(s.Network, workloads, len(s.DesiredValidators))
+	}
 }
 
 // countCurrentValidators returns the current number of validators. If they share one StatefulSet, the number follows

@@ -1,9 +1,8 @@
 // Package releaselock is the step that releases the lock at the end of a run.
 //
 // If this run still holds the lock, the lock is free afterwards, and an operation without a
-// recorded result is marked as failed. The step never changes a lock that another run holds, so
-// it is safe as the exit handler of a run that never acquired the lock. Safety does not depend on
-// this step: the next run takes over the lock of a run that has ended.
+// recorded result is marked as failed. The step never changes a lock that another run holds.
+// Safety does not depend on this step: the next run takes over the lock of a run that has ended.
 package releaselock
 
 import (

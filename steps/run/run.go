@@ -39,11 +39,29 @@ func run(ctx context.Context, s *step.Session, _ Config) (step.Result, error) {
 	case err != nil:
 		return step.Result{}, err
 	case succeeded != nil:
-		res, err := runSteps(ctx, s, []step.Step{releaselock.Step})
+		res, err := runSteps(ctx, s, []step.Step{releaselock.Step}, 0, 1)
 		res.Message = "an earlier attempt has succeeded: " + succeeded.Message
 		return res, err
 	}
-	return runOperation(ctx, s.ShareStateAcrossSteps(), Chains[s.Common.Operation])
+	s = s.ShareStateAcrossSteps()
+	if s.Common.Operation == operation.Scale {
+		return runScale(ctx, s)
+	}
+	return runOperation(ctx, s, Chains[s.Common.Operation])
+}
+
+// runScale lets acquire-lock choose the direction, and then runs the other steps of that operation.
+func runScale(ctx context.Context, s *step.Session) (step.Result, error) {
+	acquired, err := runSteps(ctx, s, Chains[operation.ScaleUp], 0, 1)
+	if err != nil {
+		return acquired, err
+	}
+	s.Common.Operation = step.Operation(acquired.Outputs[acquirelock.OperationOutput])
+	steps := Chains[s.Common.Operation]
+	result, err := runSteps(ctx, s, steps, 1, len(steps))
+	maps.Copy(acquired.Outputs, result.Outputs)
+	result.Outputs = acquired.Outputs
+	return result, err
 }
 
 // earlierSuccess returns the record of an earlier attempt of this Workflow or Job that has succeeded, or nil.
@@ -60,7 +78,7 @@ func earlierSuccess(ctx context.Context, s *step.Session) (*v1alpha1.Operation, 
 	if err != nil {
 		return nil, err
 	}
-	return runs.FindSucceededOperation(vnet, s.Common.RunUID, string(s.Common.Operation)), nil
+	return runs.FindSucceededOperation(vnet, s.Common.RunUID, s.Common.Operation), nil
 }
 
 // Decision describes an operation that the caller has chosen, and that runs without a Workflow or Job.
@@ -98,7 +116,7 @@ func runOperation(ctx context.Context, session *step.Session, steps []step.Step)
 		steps = slices.DeleteFunc(slices.Clone(steps), func(s step.Step) bool { return s.Name() == loadkeys.Step.Name() })
 	}
 	for haltHeightRestarts := 0; ; {
-		res, err := runSteps(ctx, session, steps)
+		res, err := runSteps(ctx, session, steps, 0, len(steps))
 		if errors.Is(err, upgrade.ErrHaltHeightUnset) && haltHeightRestarts < maxHaltHeightRestarts {
 			haltHeightRestarts++
 			// The rolling restart runs in resume mode, in which it restarts only the validators that lack the halt
@@ -117,11 +135,12 @@ func runOperation(ctx context.Context, session *step.Session, steps []step.Step)
 	}
 }
 
-// runSteps runs each step once, and combines their results. The first step of an operation acquires the lock, so
+// runSteps runs each step in steps[from:to] once, and combines their results. The first step of an operation acquires the lock, so
 // runSteps releases the lock if a later step fails.
-func runSteps(ctx context.Context, session *step.Session, steps []step.Step) (combined step.Result, err error) {
+func runSteps(ctx context.Context, session *step.Session, steps []step.Step, from, to int) (combined step.Result, err error) {
 	combined.Outputs = map[string]string{}
-	for i, current := range steps {
+	for i := from; i < to; i++ {
+		current := steps[i]
 		res, err := current.In(ctx, session)
 		if err != nil {
 			err = fault.New(fault.CodeOf(err), "%s: %w", current.Name(), err)

@@ -47,6 +47,7 @@ func save(ctx context.Context, s *step.Session, _ Config) (step.Result, error) {
 		subject := operation.Get(s.Common.Operation).HeadlineWithUnit(len(s.DesiredValidators))
 		msg = fmt.Sprintf("%s done at height %d: %d bonded, %d signing", subject, observed.Height, vnet.Status.Bonded, vnet.Status.Signing)
 		network.CompleteOperation(vnet, s.Common.RunUID, s.Step, msg, s.Now())
+		network.RecordOutcome(vnet, s.Common.RunUID, observed.Height)
 		if s.Common.Repair || s.Common.Resume {
 			// CompleteOperation has cleared the condition Stalled, which reports a failure that needs a user. But an
 			// automatic run can succeed without fixing that failure. Set the condition again if the validator that

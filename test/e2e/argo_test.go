@@ -38,14 +38,6 @@ type report struct {
 	code           int32     // as Kubernetes saw it
 }
 
-// result is the report as a workflow's output: a message that is cut has its hint in Next.
-func (r report) result() string {
-	if strings.HasSuffix(r.Message, " ...") && r.Next != "" {
-		return r.Message + "; " + r.Next
-	}
-	return r.Message
-}
-
 // outcome is how a run ended.
 type outcome struct {
 	name, phase, message string
@@ -61,12 +53,11 @@ func (o outcome) succeeded(t *testing.T) outcome {
 	return o
 }
 
-// failure is the last report of a step that failed; the exit handler's step
-// meets the same bad parameters, and isn't meant.
+// failure is the last report of a step that failed.
 func (o outcome) failure(t *testing.T) report {
 	t.Helper()
 	for i := len(o.reports) - 1; i >= 0; i-- {
-		if o.reports[i].ExitCode != 0 && o.reports[i].Step != "release-lock" {
+		if o.reports[i].ExitCode != 0 {
 			return o.reports[i]
 		}
 	}

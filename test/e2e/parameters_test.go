@@ -33,7 +33,7 @@ func (d *demo) misspelledDryRun(t *testing.T) string {
 	seen := d.requireRefused(t, w.wait(t), asked{code: 2, says: []string{cause}})
 	w.requireLog(t, log, "error: "+cause)
 
-	require.Len(t, d.pods(t, "workflows.argoproj.io/workflow="+w.name), 1, "neither a retry nor the exit handler starts a pod")
+	require.Len(t, d.pods(t, "workflows.argoproj.io/workflow="+w.name), 1, "a refusal is not retried")
 	lockAfter, err := d.lock(request(t), networkName)
 	require.NoError(t, err)
 	require.Equal(t, lockBefore.Spec, lockAfter.Spec, "the lock was not acquired")

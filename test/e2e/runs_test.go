@@ -99,7 +99,7 @@ func (n *network) lastAttempt(t *testing.T) *corev1.Pod {
 	return &pods[len(pods)-1]
 }
 
-// killRun ends the newest workflow with SIGKILL. It gets no retry, no exit handler and no chance
+// killRun ends the newest workflow with SIGKILL. It gets no retry and no chance
 // to release the lock.
 func (n *network) killRun(t *testing.T) {
 	t.Helper()

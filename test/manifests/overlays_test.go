@@ -7,10 +7,12 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
 
+	wfv1 "github.com/argoproj/argo-workflows/v3/pkg/apis/workflow/v1alpha1"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
@@ -126,24 +128,16 @@ func podTemplates(t *testing.T, o *unstructured.Unstructured) (out []corev1.PodS
 	case "CronJob":
 		spec("spec", "jobTemplate", "spec", "template", "spec")
 	case "WorkflowTemplate":
-		type template struct {
-			Volumes      []corev1.Volume
-			ContainerSet *struct{ Containers []corev1.Container }
-		}
-		w := kubetest.As[struct {
-			Spec struct {
-				SecurityContext *corev1.PodSecurityContext
-				PodSpecPatch    string
-				Templates       []template
-			}
-		}](t, o.Object)
-		for _, tm := range w.Spec.Templates {
-			if tm.ContainerSet == nil {
+		for _, template := range kubetest.As[wfv1.WorkflowTemplate](t, o.Object).Spec.Templates {
+			if template.Container == nil {
 				continue
 			}
-			out = append(out, byArgo(t, w.Spec.PodSpecPatch, corev1.PodSpec{
-				SecurityContext: w.Spec.SecurityContext, Volumes: tm.Volumes, Containers: tm.ContainerSet.Containers,
-			}))
+			spec := corev1.PodSpec{SecurityContext: template.SecurityContext, Volumes: template.Volumes, Containers: []corev1.Container{*template.Container}}
+			spec.Containers[0].Name = "main"
+			for _, sidecar := range template.Sidecars {
+				spec.Containers = append(spec.Containers, sidecar.Container)
+			}
+			out = append(out, byArgo(t, regexp.MustCompile(`\{\{=.*`).ReplaceAllString(template.PodSpecPatch, "null"), spec))
 		}
 		require.NotEmpty(t, out)
 	}

@@ -131,7 +131,7 @@ func TestValues(t *testing.T) {
 			require.Contains(t, all[name], `"r.example:5000/rollcall:v1"`, name)
 			require.Contains(t, all[name], `"pool": "ops"`, name)
 		}
-		require.Equal(t, strings.Count(all["WorkflowTemplate upgrade"], `"containerSet"`)-1, strings.Count(all["WorkflowTemplate upgrade"], `"pool"`), "all but the trial")
+		require.Equal(t, strings.Count(all["WorkflowTemplate upgrade"], `"sidecars"`), strings.Count(all["WorkflowTemplate upgrade"], `"pool"`), "all but the trial")
 		require.Contains(t, all["WorkflowTemplate upgrade"], `controller-instanceid": "1"`)
 		require.Contains(t, all["ServiceAccount rollcall-try"], `"registry"`)
 		require.Contains(t, all["ConfigMap rollcall-settings"], `"A": "{{ x }}\n- y: 'z'"`)

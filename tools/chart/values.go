@@ -104,11 +104,15 @@ func (d *document) pod(template *yaml.Node, resources, annotations string) {
 // workflow sets the scheduling for each template, because the workflow's would also keep an image
 // trial off the validators' Kubernetes nodes.
 func (d *document) workflow(spec *yaml.Node) {
-	d.podMetadata(child(spec, "podMetadata"), ".Values.podAnnotations")
-	d.podSecurity(spec)
-	d.argoContainers(spec)
 	for _, template := range items(spec, "templates") {
-		if d.containers(items(template, "containerSet", "containers"), ".Values.resources") {
+		main := child(template, "container")
+		if main == nil {
+			continue
+		}
+		d.podMetadata(child(template, "metadata"), ".Values.podAnnotations")
+		d.podSecurity(template)
+		d.argoContainers(template)
+		if d.containers(append(items(template, "sidecars"), main), ".Values.resources") {
 			d.scheduling(template)
 		}
 	}
@@ -122,6 +126,8 @@ func (d *document) argoContainers(spec *yaml.Node) {
 		switch key, value, _ := strings.Cut(line, ": "); strings.TrimSpace(key) {
 		case "resources":
 			line = key + ": {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}" + value + "{{ end }}"
+		case "tolerations", "imagePullSecrets": // an expression of Argo
+			line = key + ": {{ `" + value + "` }}"
 		case "securityContext":
 			line = key + ": {{ if .Values.securityContext }}{{ " + merged(literal(value), ".Values.securityContext") + " }}{{ else }}" + value + "{{ end }}"
 		}

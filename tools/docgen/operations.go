@@ -19,7 +19,7 @@ func writeOperations(p *page, _ fs.FS) error {
 		"`argo logs` and `argo submit --log` print the plan, the progress, and the proof or the cause. " +
 		"Without the parameter `user`, the run's user is the creator that Argo has recorded, or else `Argo`.")
 	var index [][]string
-	for _, o := range operation.All {
+	for _, o := range operation.Submittable() {
 		index = append(index, []string{link("", string(o.Name)), link("cli.md", o.Command.Name), plain(o.Title)})
 	}
 	p.table(index, "operation", "command", "purpose")
@@ -32,7 +32,7 @@ func writeOperations(p *page, _ fs.FS) error {
 	p.paragraph("Every operation has these, unless its own table redefines one.")
 	writeParameters(p, first, shared)
 
-	for _, o := range operation.All {
+	for _, o := range operation.Submittable() {
 		p.paragraph("## " + string(o.Name))
 		p.paragraph(plain(o.Description))
 		writeParameters(p, o, slices.DeleteFunc(o.Parameters(), func(candidate operation.Parameter) bool {

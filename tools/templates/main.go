@@ -31,7 +31,7 @@ func render() (map[string]string, error) {
 		files[path] = header + b.String()
 	}
 	var jobs []job
-	for _, o := range operation.All {
+	for _, o := range operation.Submittable() {
 		jobs = append(jobs, jobOf(o))
 		add("workflows/"+string(o.Name)+".yaml", "submit.yaml", workflow{o})
 	}
@@ -39,8 +39,8 @@ func render() (map[string]string, error) {
 		add("workflows/templates/"+string(o.Name)+".yaml", "workflow.yaml", workflow{o})
 	}
 	add("workflows/templates/kustomization.yaml", "kustomization.yaml", operation.AllWithTemplates())
-	add("workflows/backup/backup-state.yaml", "backup-state.yaml", nil)
-	add("workflows/backup/restore-state.yaml", "restore-state.yaml", nil)
+	add("workflows/backup/backup-state.yaml", "backup-template.yaml", backupState())
+	add("workflows/backup/restore-state.yaml", "backup-template.yaml", restoreState())
 	add("manifests/base/jobs.yaml", "jobs.yaml", jobs)
 	add("manifests/base/verify.yaml", "verify.yaml", verifier)
 	add("manifests/components/cronjob/cronjob.yaml", "reconcile.yaml", reconciler)

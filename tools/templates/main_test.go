@@ -73,9 +73,9 @@ func TestEveryOperationHasAnInstalledWorkflowTemplateWithItsParameters(t *testin
 			require.NotNil(t, declared, "%s: %s", o.Name, p.Name)
 			require.Equal(t, p.Required, declared.Value == nil, "%s: %s", o.Name, p.Name)
 			require.Equal(t, p.Default, declared.GetValue(), "%s: %s", o.Name, p.Name)
-			containers := template.Spec.Templates[0].ContainerSet.Containers
-			for _, c := range containers[:len(containers)-1] { // the last one prints the log
-				require.Contains(t, c.Env, corev1.EnvVar{Name: p.EnvVar(), Value: "{{workflow.parameters." + p.Name + "}}"}, o.Name)
+			require.NotEmpty(t, template.Spec.Templates[0].Sidecars)
+			for _, c := range template.Spec.Templates[0].Sidecars {
+				require.Contains(t, c.Env, corev1.EnvVar{Name: p.EnvVar(), Value: "{{inputs.parameters." + p.Name + "}}"}, o.Name)
 			}
 		}
 	}
@@ -89,7 +89,7 @@ func TestEveryOperationHasAWorkflowAndASuspendedCronJob(t *testing.T) {
 		require.NoError(t, yaml.UnmarshalStrict([]byte(document), &c))
 		cronJobs[c.Name] = c
 	}
-	for _, o := range operation.All {
+	for _, o := range operation.Submittable() {
 		name := string(o.Name)
 		var w wfv1.Workflow
 		require.NoError(t, yaml.UnmarshalStrict(committed(t, "workflows/"+name+".yaml"), &w))

@@ -14,7 +14,7 @@ type workflow struct{ operation.Operation }
 // IsRepair reports whether a parameter selects the operation.
 func (w workflow) IsRepair() bool { return w.Name == operation.RepairName }
 
-// OperationValue is the name of the operation that the steps run, in YAML.
+// OperationValue is the name of the submitted Workflow's operation, in YAML.
 func (w workflow) OperationValue() string {
 	if w.IsRepair() {
 		return `"{{workflow.parameters.operation}}"`
@@ -22,27 +22,72 @@ func (w workflow) OperationValue() string {
 	return string(w.Name)
 }
 
-// SharesOutput reports whether another container or template reads a step's outputs.
-func (w workflow) SharesOutput() bool { return w.ContainerPerStep || w.WaitsForHeight }
-
-// Main is the name of the template that runs the steps.
-func (w workflow) Main() string {
+// Entrypoint is the name of the template that a submitted Workflow runs.
+func (w workflow) Entrypoint() string {
 	if w.WaitsForHeight {
-		return runStep
+		return string(w.Name)
 	}
-	return string(w.Name)
+	return "submit"
 }
 
-// OneContainer is the name of the alternative to a main template with a container for each step.
-func (workflow) OneContainer() string { return runs.OneContainerTemplate }
-
-// Containers are the steps that have a container in the main template.
-func (w workflow) Containers() []string {
-	if w.ContainerPerStep {
-		return w.StepNames()
-	}
-	return []string{runStep}
+// stepsTemplate is the data of an Argo template whose pod runs steps.
+type stepsTemplate struct {
+	Name, Description string
+	Inputs            []operation.Parameter
+	Pod               argoPod
+	Steps             []string // each has a container
+	Env               []variable
+	Volumes           []volume
+	Outputs           []string // of a step, in addition to the result
+	DeadlineSeconds   int
+	WaitsForHeight    bool
 }
+
+// argoPod is what differs between the settings of Argo's pods.
+type argoPod struct{ ServiceAccount, Label string }
+
+// volume is mounted at /Name. Source is YAML.
+type volume struct {
+	Name, Source string
+	IsReadOnly   bool
+}
+
+// input returns a reference to a template's input, in YAML.
+func input(name string) string { return `"{{inputs.parameters.` + name + `}}"` }
+
+// Run is the template that runs the operation.
+func (w workflow) Run() stepsTemplate {
+	t := stepsTemplate{
+		Name: string(w.Name), Description: "Runs the steps in order. Each reads the current state first, so a retry repeats all of them.",
+		Inputs: w.Parameters(), Pod: argoPod{"rollcall", string(w.Name)}, Steps: []string{runStep},
+		Env:             []variable{{operation.EnvVar(operation.ParamOperation), string(w.Name)}},
+		DeadlineSeconds: deadlineSeconds(w.Operation), WaitsForHeight: w.WaitsForHeight,
+	}
+	switch {
+	case w.IsRepair():
+		t.Env = []variable{{"ROLLCALL_LOCK_WAIT", "0s"}, {"ROLLCALL_REPAIR", `"true"`}}
+	case w.WaitsForHeight:
+		t.Name = runStep
+	case w.ContainerPerStep:
+		t.Steps = w.StepNames()
+	}
+	for _, p := range t.Inputs {
+		t.Env = append(t.Env, variable{p.EnvVar(), input(p.Name)})
+	}
+	return t
+}
+
+// FindMachines is the template that precedes the trial of an upgrade's image.
+func (w workflow) FindMachines() stepsTemplate {
+	const name = "find-machines"
+	t := w.Run()
+	t.Name, t.Description = name, "Lists the Kubernetes nodes that run validators; none if the chain has already halted."
+	t.Steps, t.Outputs, t.DeadlineSeconds, t.WaitsForHeight = []string{name}, []string{"machines", "pod"}, day, false
+	return t
+}
+
+// TrialPod has the settings of the pod that tries an upgrade's image.
+func (w workflow) TrialPod() argoPod { return argoPod{runs.TryImageAccount, string(w.Name)} }
 
 // RequiredArguments are the arguments that argo submit needs, with placeholders.
 func (w workflow) RequiredArguments() (arguments string) {
@@ -59,9 +104,10 @@ func (w workflow) RequiredArguments() (arguments string) {
 	return arguments
 }
 
+const day = 24 * 60 * 60
+
 // deadlineSeconds is the activeDeadlineSeconds of an operation's Workflows and Jobs.
 func deadlineSeconds(o operation.Operation) int {
-	const day = 24 * 60 * 60
 	if o.WaitsForHeight {
 		return 365 * day
 	}

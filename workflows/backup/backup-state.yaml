@@ -14,8 +14,7 @@ metadata:
       to a file on a PersistentVolume. Keys are included only if *recipients* is set, and are encrypted.
 spec:
   entrypoint: backup-state
-  onExit: end
-  serviceAccountName: rollcall
+  # Ends a run whose pod never starts.
   activeDeadlineSeconds: 600
   # Disables log archiving. Otherwise a run would depend on Argo's artifact store and its Secret.
   # The first field overrides Argo's default repository, and the second the controller's workflowDefaults.
@@ -27,203 +26,270 @@ spec:
     labels:
       app.kubernetes.io/part-of: rollcall
       rollcall.dev/operation: backup-state
-  podMetadata:
-    labels:
-      app.kubernetes.io/name: rollcall
-      app.kubernetes.io/part-of: rollcall
-      rollcall.dev/operation: backup-state
-    annotations:
-      # The steps connect directly to the API server and the nodes. A mesh sidecar would outlive them.
-      sidecar.istio.io/inject: "false"
-      linkerd.io/inject: disabled
-  securityContext:
-    runAsNonRoot: true
-    runAsUser: 65532
-    runAsGroup: 65532
-    fsGroup: 65532
-    seccompProfile: {type: RuntimeDefault}
-  # Argo's init and wait containers must pass Pod Security "restricted" and a memory quota,
-  # regardless of the controller's configuration.
-  podSpecPatch: |
-    enableServiceLinks: false
-    automountServiceAccountToken: true
-    terminationGracePeriodSeconds: 30
-    initContainers:
-      - name: init
-        securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
-        resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
-    containers:
-      - name: wait
-        securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
-        resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
   arguments:
     parameters:
       - name: to
-        value: configmap/rollcall-backup
-        description: configmap/NAME, or the path of a file under /backup, where the claim is mounted.
+        value: "configmap/rollcall-backup"
+        description: "configmap/NAME, or the path of a file under /backup, where the claim is mounted."
       - name: claim
         value: ""
-        description: PersistentVolumeClaim that is mounted at /backup; empty for a ConfigMap.
+        description: "PersistentVolumeClaim that is mounted at /backup; empty for a ConfigMap."
       - name: recipients
         value: ""
-        description: Comma-separated age public keys; if set, the validators' keys are included and encrypted to them.
+        description: "Comma-separated age public keys; if set, the validators' keys are included and encrypted to them."
       - name: network
         value: ""
-        description: Name of the ValidatorNetwork; optional if the namespace has exactly one.
+        description: "Name of the ValidatorNetwork; optional if the namespace has exactly one."
   templates:
-    - name: backup-state
-      annotations:
-        workflows.argoproj.io/description: Writes to a ConfigMap, or to the claim's volume.
-      steps:
-        - - name: to-configmap
-            template: to-configmap
-            when: "{{=workflow.parameters.claim == ''}}"
-          - name: to-volume
-            template: to-volume
-            when: "{{=workflow.parameters.claim != ''}}"
     - name: to-configmap
       annotations:
         workflows.argoproj.io/description: Writes the document to a ConfigMap.
-      retryStrategy: &retry
+      inputs:
+        parameters:
+          - {name: to, default: "configmap/rollcall-backup"}
+          - {name: claim, default: ""}
+          - {name: recipients, default: ""}
+          - {name: network, default: ""}
+      serviceAccountName: rollcall
+      metadata:
+        labels:
+          app.kubernetes.io/name: rollcall
+          app.kubernetes.io/part-of: rollcall
+          rollcall.dev/operation: backup-state
+        annotations:
+          # The steps connect directly to the API server and the nodes. A mesh sidecar would outlive them.
+          sidecar.istio.io/inject: "false"
+          linkerd.io/inject: disabled
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        runAsGroup: 65532
+        fsGroup: 65532
+        seccompProfile: {type: RuntimeDefault}
+      # Argo's init and wait containers must pass Pod Security "restricted" and a memory quota,
+      # regardless of the controller's configuration.
+      podSpecPatch: |
+        enableServiceLinks: false
+        automountServiceAccountToken: true
+        terminationGracePeriodSeconds: 30
+        initContainers:
+          - name: init
+            securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
+            resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
+        containers:
+          - name: wait
+            securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
+            resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
+      # Each wait has its own timeout. This deadline ends only a pod that hangs.
+      activeDeadlineSeconds: 600
+      retryStrategy:
         limit: "2"
-        backoff: {duration: 5s, factor: 2}
-        # A pod is retried after an eviction, the loss of its node or a transient error. A step's own
-        # failure (exit codes 1 to 8), an out-of-memory kill and a deadline are final.
-        # Argo's executor exits with 2 if a signal arrives just after its step has ended. The step's report
-        # decides then. That of a skipped step shows whether it follows a final failure.
+        # Argo waits before it evaluates the expression, so the first backoff delays every refusal.
+        backoff: {duration: 2s, factor: 7}
+        # A step's own failure has an exit code from 1 to 8 and a message. It is final, unlike an eviction or a transient error.
         retryPolicy: Always
-        expression: >-
-          lastRetry.status == 'Error' ||
-          !(lastRetry.message matches '^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)') ||
-          (lastRetry.message matches '^[^{]*exit code 2[)]: [{].exitCode.:(0|75),' && !(lastRetry.message matches 'skipped: [a-z-]+ did not succeed'))
+        expression: "!(lastRetry.message matches '^main: Error [(]exit code [1-8][)]: ')"
       volumes:
+        # The steps' logs and results. Keys are never written here.
+        - name: spool
+          emptyDir: {medium: Memory, sizeLimit: 2Mi}
         # The kubeconfig of the member clusters, for a network with spec.clusters.
         - name: clusters
           secret: {secretName: rollcall-clusters, optional: true}
         # Private certificate authorities, for HTTPS endpoints.
         - name: ca
           configMap: {name: rollcall-ca, optional: true}
-        # Passes the steps' logs to the container main.
-        - name: spool
-          emptyDir: {medium: Memory, sizeLimit: 1Mi}
-      containerSet:
+      # Prints the steps' logs as text, and exits with the code of the step that has failed.
+      container:
+        image: rollcall
+        command: [rollcall, print-log]
+        args: [backup-state]
+        env:
+          - {name: ROLLCALL_SPOOL, value: /spool}
         volumeMounts:
-          - {name: clusters, mountPath: /etc/rollcall/clusters, readOnly: true}
-          - {name: ca, mountPath: /etc/rollcall/ca, readOnly: true}
           - {name: spool, mountPath: /spool}
-        containers:
-          - &backup
-            name: backup-state
-            image: rollcall
-            command: [backup-state]
-            env:
-              - {name: ROLLCALL_NETWORK, value: "{{workflow.parameters.network}}"}
-              - {name: ROLLCALL_BACKUP_TO, value: "{{workflow.parameters.to}}"}
-              - {name: ROLLCALL_BACKUP_RECIPIENTS, value: "{{workflow.parameters.recipients}}"}
-              - {name: ROLLCALL_RUN_KIND, value: Workflow}
-              - {name: ROLLCALL_RUN_NAME, value: "{{workflow.name}}"}
-              - {name: ROLLCALL_RUN_UID, value: "{{workflow.uid}}"}
-              - name: ROLLCALL_POD
-                valueFrom: {fieldRef: {fieldPath: metadata.name}}
-              - name: ROLLCALL_HOST
-                valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
-              - name: ROLLCALL_CLUSTER
-                valueFrom: {configMapKeyRef: {name: rollcall-cluster, key: name, optional: true}}
-              - {name: ROLLCALL_SPOOL, value: /spool}
-            envFrom: &settings
-              # Settings for all of Rollcall's pods, such as an HTTP proxy.
-              - configMapRef: {name: rollcall-settings, optional: true}
-              - secretRef: {name: rollcall-settings, optional: true}
-            securityContext: &restricted
-              allowPrivilegeEscalation: false
-              readOnlyRootFilesystem: true
-              capabilities: {drop: [ALL]}
-            resources: &resources
-              requests: {cpu: 10m, memory: 24Mi}
-              limits: {memory: 128Mi}
-          # Prints the steps' logs as text. Argo reads logs and outputs from the container of this name.
-          - name: main
-            image: rollcall
-            command: [rollcall, print-log]
-            args: [backup-state]
-            env:
-              - {name: ROLLCALL_SPOOL, value: /spool}
-            envFrom: *settings
-            securityContext: *restricted
-            resources: *resources
-      # argo get prints these parameters.
+        securityContext: &to-configmap-restricted
+          allowPrivilegeEscalation: false
+          readOnlyRootFilesystem: true
+          capabilities: {drop: [ALL]}
+        resources: &to-configmap-resources
+          requests: {cpu: 10m, memory: 24Mi}
+          limits: {memory: 128Mi}
+      # The steps. They are not a containerSet, on which argo retry crashes.
+      sidecars:
+        - name: backup-state
+          image: rollcall
+          command: [backup-state]
+          env: &to-configmap-env
+            - {name: ROLLCALL_NETWORK, value: "{{inputs.parameters.network}}"}
+            - {name: ROLLCALL_BACKUP_TO, value: "{{inputs.parameters.to}}"}
+            - {name: ROLLCALL_BACKUP_RECIPIENTS, value: "{{inputs.parameters.recipients}}"}
+            - {name: ROLLCALL_RUN_KIND, value: Workflow}
+            - {name: ROLLCALL_RUN_NAME, value: "{{workflow.name}}"}
+            - {name: ROLLCALL_RUN_UID, value: "{{workflow.uid}}"}
+            - {name: ROLLCALL_RUN_NODE, value: "{{node.name}}"}
+            - {name: ROLLCALL_RUN_LABELS, value: "{{workflow.labels.json}}"}
+            - name: ROLLCALL_POD
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - name: ROLLCALL_HOST
+              valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
+            - name: ROLLCALL_CLUSTER
+              valueFrom: {configMapKeyRef: {name: rollcall-cluster, key: name, optional: true}}
+            - {name: ROLLCALL_SPOOL, value: /spool}
+            - {name: ROLLCALL_OUT, value: /spool/out}
+          envFrom: &to-configmap-settings
+            # Settings for all of Rollcall's pods, such as an HTTP proxy.
+            - configMapRef: {name: rollcall-settings, optional: true}
+            - secretRef: {name: rollcall-settings, optional: true}
+          volumeMounts: &to-configmap-mounts
+            - {name: spool, mountPath: /spool}
+            - {name: clusters, mountPath: /etc/rollcall/clusters, readOnly: true}
+            - {name: ca, mountPath: /etc/rollcall/ca, readOnly: true}
+          securityContext: *to-configmap-restricted
+          resources: *to-configmap-resources
       outputs:
         parameters:
-          # The exit handler sets the value. This entry keeps result first in the list, for scripts that read it by index.
-          - {name: result, globalName: result, value: ""}
-          - name: proof
-            globalName: proof
-            valueFrom: {path: /spool/proof, default: none}
+          - {name: result, globalName: result, valueFrom: {path: /spool/result, default: the pod ended without a result}}
+          - {name: proof, globalName: proof, valueFrom: {path: /spool/proof, default: none}}
+          - {name: report, globalName: report, valueFrom: {path: /spool/report, default: '{"phase":"Failed","message":"the pod ended without a result"}'}}
     - name: to-volume
       annotations:
         workflows.argoproj.io/description: Writes the document to a file on the claim's volume.
-      retryStrategy: *retry
+      inputs:
+        parameters:
+          - {name: to, default: "configmap/rollcall-backup"}
+          - {name: claim, default: ""}
+          - {name: recipients, default: ""}
+          - {name: network, default: ""}
+      serviceAccountName: rollcall
+      metadata:
+        labels:
+          app.kubernetes.io/name: rollcall
+          app.kubernetes.io/part-of: rollcall
+          rollcall.dev/operation: backup-state
+        annotations:
+          # The steps connect directly to the API server and the nodes. A mesh sidecar would outlive them.
+          sidecar.istio.io/inject: "false"
+          linkerd.io/inject: disabled
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        runAsGroup: 65532
+        fsGroup: 65532
+        seccompProfile: {type: RuntimeDefault}
+      # Argo's init and wait containers must pass Pod Security "restricted" and a memory quota,
+      # regardless of the controller's configuration.
+      podSpecPatch: |
+        enableServiceLinks: false
+        automountServiceAccountToken: true
+        terminationGracePeriodSeconds: 30
+        initContainers:
+          - name: init
+            securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
+            resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
+        containers:
+          - name: wait
+            securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
+            resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
+      # Each wait has its own timeout. This deadline ends only a pod that hangs.
+      activeDeadlineSeconds: 600
+      retryStrategy:
+        limit: "2"
+        # Argo waits before it evaluates the expression, so the first backoff delays every refusal.
+        backoff: {duration: 2s, factor: 7}
+        # A step's own failure has an exit code from 1 to 8 and a message. It is final, unlike an eviction or a transient error.
+        retryPolicy: Always
+        expression: "!(lastRetry.message matches '^main: Error [(]exit code [1-8][)]: ')"
       volumes:
+        # The steps' logs and results. Keys are never written here.
+        - name: spool
+          emptyDir: {medium: Memory, sizeLimit: 2Mi}
+        - {name: backup, persistentVolumeClaim: {claimName: "{{inputs.parameters.claim}}"}}
         # The kubeconfig of the member clusters, for a network with spec.clusters.
         - name: clusters
           secret: {secretName: rollcall-clusters, optional: true}
         # Private certificate authorities, for HTTPS endpoints.
         - name: ca
           configMap: {name: rollcall-ca, optional: true}
-        # Passes the steps' logs to the container main.
-        - name: spool
-          emptyDir: {medium: Memory, sizeLimit: 1Mi}
-        - name: backup
-          persistentVolumeClaim: {claimName: "{{workflow.parameters.claim}}"}
-      containerSet:
+      # Prints the steps' logs as text, and exits with the code of the step that has failed.
+      container:
+        image: rollcall
+        command: [rollcall, print-log]
+        args: [backup-state]
+        env:
+          - {name: ROLLCALL_SPOOL, value: /spool}
         volumeMounts:
-          - {name: clusters, mountPath: /etc/rollcall/clusters, readOnly: true}
-          - {name: ca, mountPath: /etc/rollcall/ca, readOnly: true}
           - {name: spool, mountPath: /spool}
-          - {name: backup, mountPath: /backup}
-        containers:
-          - *backup
-          # Prints the steps' logs as text. Argo reads logs and outputs from the container of this name.
-          - name: main
-            image: rollcall
-            command: [rollcall, print-log]
-            args: [backup-state]
-            env:
-              - {name: ROLLCALL_SPOOL, value: /spool}
-            envFrom: *settings
-            securityContext: *restricted
-            resources: *resources
-      # argo get prints these parameters.
+        securityContext: &to-volume-restricted
+          allowPrivilegeEscalation: false
+          readOnlyRootFilesystem: true
+          capabilities: {drop: [ALL]}
+        resources: &to-volume-resources
+          requests: {cpu: 10m, memory: 24Mi}
+          limits: {memory: 128Mi}
+      # The steps. They are not a containerSet, on which argo retry crashes.
+      sidecars:
+        - name: backup-state
+          image: rollcall
+          command: [backup-state]
+          env: &to-volume-env
+            - {name: ROLLCALL_NETWORK, value: "{{inputs.parameters.network}}"}
+            - {name: ROLLCALL_BACKUP_TO, value: "{{inputs.parameters.to}}"}
+            - {name: ROLLCALL_BACKUP_RECIPIENTS, value: "{{inputs.parameters.recipients}}"}
+            - {name: ROLLCALL_RUN_KIND, value: Workflow}
+            - {name: ROLLCALL_RUN_NAME, value: "{{workflow.name}}"}
+            - {name: ROLLCALL_RUN_UID, value: "{{workflow.uid}}"}
+            - {name: ROLLCALL_RUN_NODE, value: "{{node.name}}"}
+            - {name: ROLLCALL_RUN_LABELS, value: "{{workflow.labels.json}}"}
+            - name: ROLLCALL_POD
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - name: ROLLCALL_HOST
+              valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
+            - name: ROLLCALL_CLUSTER
+              valueFrom: {configMapKeyRef: {name: rollcall-cluster, key: name, optional: true}}
+            - {name: ROLLCALL_SPOOL, value: /spool}
+            - {name: ROLLCALL_OUT, value: /spool/out}
+          envFrom: &to-volume-settings
+            # Settings for all of Rollcall's pods, such as an HTTP proxy.
+            - configMapRef: {name: rollcall-settings, optional: true}
+            - secretRef: {name: rollcall-settings, optional: true}
+          volumeMounts: &to-volume-mounts
+            - {name: spool, mountPath: /spool}
+            - {name: backup, mountPath: /backup}
+            - {name: clusters, mountPath: /etc/rollcall/clusters, readOnly: true}
+            - {name: ca, mountPath: /etc/rollcall/ca, readOnly: true}
+          securityContext: *to-volume-restricted
+          resources: *to-volume-resources
       outputs:
         parameters:
-          # The exit handler sets the value. This entry keeps result first in the list, for scripts that read it by index.
-          - {name: result, globalName: result, value: ""}
-          - name: proof
-            globalName: proof
-            valueFrom: {path: /spool/proof, default: none}
-    - name: end
+          - {name: result, globalName: result, valueFrom: {path: /spool/result, default: the pod ended without a result}}
+          - {name: proof, globalName: proof, valueFrom: {path: /spool/proof, default: none}}
+          - {name: report, globalName: report, valueFrom: {path: /spool/report, default: '{"phase":"Failed","message":"the pod ended without a result"}'}}
+    - name: backup-state
       annotations:
-        workflows.argoproj.io/description: Reports the result.
-      steps:
-        # A template must have a step.
-        - - {name: no-cleanup, template: end, when: "false"}
-      # argo get prints this parameter. Argo sets the workflow's own message, and the message of a
-      # failed pod is the step's JSON report.
-      outputs:
+        workflows.argoproj.io/description: Uses a ConfigMap, or the claim's volume.
+      inputs:
         parameters:
-          - name: result
-            globalName: result
-            valueFrom:
-              # An error in the expression must not fail the workflow.
-              default: see the messages of the steps
-              # Selects a step's final report, or else the last attempt of a pod. Base64 keeps Argo from
-              # evaluating the text of a message.
-              expression: |
-                let decoded = fromJSON(fromBase64('{{=toBase64(workflow.failures)}}'));
-                let nodes = (type(decoded) == 'string' ? fromJSON(decoded) : decoded) ?? [];
-                let failed = sortBy(filter(nodes, .templateName != 'release-lock'), string(.finishedAt));
-                let cause = findLast(failed, .message matches '^[^{]*exit code [1-8][)]: [{]') ?? findLast(failed, .displayName matches '[(][0-9]+[)]$');
-                '{{=workflow.status}}' == 'Succeeded' ? 'succeeded' :
-                !(cause.message matches '^[^{]*[)]: [{]"exitCode":[1-9]') ? cause.message :
-                (let report = fromJSON(cause.message[indexOf(cause.message, '{'):]);
-                report.message endsWith ' ...' && report.next != nil ? report.message + '; ' + report.next : report.message)
+          - {name: to, default: "configmap/rollcall-backup"}
+          - {name: claim, default: ""}
+          - {name: recipients, default: ""}
+          - {name: network, default: ""}
+      steps:
+        - - name: run
+            template: to-configmap
+            when: "{{=inputs.parameters.claim == ''}}"
+            arguments:
+              parameters:
+                - {name: to, value: "{{inputs.parameters.to}}"}
+                - {name: claim, value: "{{inputs.parameters.claim}}"}
+                - {name: recipients, value: "{{inputs.parameters.recipients}}"}
+                - {name: network, value: "{{inputs.parameters.network}}"}
+          - name: run-with-claim
+            template: to-volume
+            when: "{{=inputs.parameters.claim != ''}}"
+            arguments:
+              parameters:
+                - {name: to, value: "{{inputs.parameters.to}}"}
+                - {name: claim, value: "{{inputs.parameters.claim}}"}
+                - {name: recipients, value: "{{inputs.parameters.recipients}}"}
+                - {name: network, value: "{{inputs.parameters.network}}"}

@@ -14,9 +14,7 @@ metadata:
       and never overwrites a running operation or a key. A restore can be repeated.
 spec:
   entrypoint: restore-state
-  onExit: end
-  serviceAccountName: rollcall-restore
-  # lockWait has its own timeout. This deadline ends only a run whose pod never starts.
+  # Ends a run whose pod never starts.
   activeDeadlineSeconds: 86400
   # Disables log archiving. Otherwise a run would depend on Argo's artifact store and its Secret.
   # The first field overrides Argo's default repository, and the second the controller's workflowDefaults.
@@ -28,221 +26,296 @@ spec:
     labels:
       app.kubernetes.io/part-of: rollcall
       rollcall.dev/operation: restore-state
-  podMetadata:
-    labels:
-      app.kubernetes.io/name: rollcall
-      app.kubernetes.io/part-of: rollcall
-      rollcall.dev/operation: restore-state
-    annotations:
-      # The steps connect directly to the API server and the nodes. A mesh sidecar would outlive them.
-      sidecar.istio.io/inject: "false"
-      linkerd.io/inject: disabled
-  securityContext:
-    runAsNonRoot: true
-    runAsUser: 65532
-    runAsGroup: 65532
-    fsGroup: 65532
-    seccompProfile: {type: RuntimeDefault}
-  # Argo's init and wait containers must pass Pod Security "restricted" and a memory quota,
-  # regardless of the controller's configuration.
-  podSpecPatch: |
-    enableServiceLinks: false
-    automountServiceAccountToken: true
-    terminationGracePeriodSeconds: 30
-    initContainers:
-      - name: init
-        securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
-        resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
-    containers:
-      - name: wait
-        securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
-        resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
   arguments:
     parameters:
       - name: from
-        value: configmap/rollcall-backup
-        description: configmap/NAME, or the path of a file under /backup, where the claim is mounted.
+        value: "configmap/rollcall-backup"
+        description: "configmap/NAME, or the path of a file under /backup, where the claim is mounted."
       - name: claim
         value: ""
-        description: PersistentVolumeClaim that is mounted at /backup; empty for a ConfigMap.
+        description: "PersistentVolumeClaim that is mounted at /backup; empty for a ConfigMap."
       - name: keys
         value: "false"
         enum: ["false", "true"]
-        description: Also restore missing keys, using the age identity in entry key.txt of Secret rollcall-restore-identity.
+        description: "Also restore missing keys, using the age identity in entry key.txt of Secret rollcall-restore-identity."
       - name: dryRun
         value: "false"
         enum: ["false", "true"]
-        description: Print the difference and stop.
+        description: "Print the difference and stop."
       - name: lockWait
-        value: "0s"
-        description: How long to wait while another run holds the lock; 0s fails immediately with exit code 3.
+        value: 0s
+        description: "How long to wait while another run holds the lock; 0s fails immediately with exit code 3."
       - name: user
         value: ""
-        description: User who started the run, shown in the lock and in the history.
+        description: "User who started the run, shown in the lock and in the history."
   templates:
-    - name: restore-state
-      annotations:
-        workflows.argoproj.io/description: Reads from a ConfigMap, or from the claim's volume.
-      steps:
-        - - name: from-configmap
-            template: from-configmap
-            when: "{{=workflow.parameters.claim == ''}}"
-          - name: from-volume
-            template: from-volume
-            when: "{{=workflow.parameters.claim != ''}}"
     - name: from-configmap
       annotations:
         workflows.argoproj.io/description: Restores the document in a ConfigMap.
-      retryStrategy: &retry
+      inputs:
+        parameters:
+          - {name: from, default: "configmap/rollcall-backup"}
+          - {name: claim, default: ""}
+          - {name: keys, default: "false"}
+          - {name: dryRun, default: "false"}
+          - {name: lockWait, default: 0s}
+          - {name: user, default: ""}
+      serviceAccountName: rollcall-restore
+      metadata:
+        labels:
+          app.kubernetes.io/name: rollcall
+          app.kubernetes.io/part-of: rollcall
+          rollcall.dev/operation: restore-state
+        annotations:
+          # The steps connect directly to the API server and the nodes. A mesh sidecar would outlive them.
+          sidecar.istio.io/inject: "false"
+          linkerd.io/inject: disabled
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        runAsGroup: 65532
+        fsGroup: 65532
+        seccompProfile: {type: RuntimeDefault}
+      # Argo's init and wait containers must pass Pod Security "restricted" and a memory quota,
+      # regardless of the controller's configuration.
+      podSpecPatch: |
+        enableServiceLinks: false
+        automountServiceAccountToken: true
+        terminationGracePeriodSeconds: 30
+        initContainers:
+          - name: init
+            securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
+            resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
+        containers:
+          - name: wait
+            securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
+            resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
+      # Each wait has its own timeout. This deadline ends only a pod that hangs.
+      activeDeadlineSeconds: 86400
+      retryStrategy:
         limit: "2"
-        backoff: {duration: 5s, factor: 2}
-        # A pod is retried after an eviction, the loss of its node or a transient error. A step's own
-        # failure (exit codes 1 to 8), an out-of-memory kill and a deadline are final.
-        # Argo's executor exits with 2 if a signal arrives just after its step has ended. The step's report
-        # decides then. That of a skipped step shows whether it follows a final failure.
+        # Argo waits before it evaluates the expression, so the first backoff delays every refusal.
+        backoff: {duration: 2s, factor: 7}
+        # A step's own failure has an exit code from 1 to 8 and a message. It is final, unlike an eviction or a transient error.
         retryPolicy: Always
-        expression: >-
-          lastRetry.status == 'Error' ||
-          !(lastRetry.message matches '^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)') ||
-          (lastRetry.message matches '^[^{]*exit code 2[)]: [{].exitCode.:(0|75),' && !(lastRetry.message matches 'skipped: [a-z-]+ did not succeed'))
+        expression: "!(lastRetry.message matches '^main: Error [(]exit code [1-8][)]: ')"
       volumes:
-        - &identity
-          name: identity
-          secret: {secretName: rollcall-restore-identity, optional: true}
+        # The steps' logs and results. Keys are never written here.
+        - name: spool
+          emptyDir: {medium: Memory, sizeLimit: 2Mi}
+        - {name: identity, secret: {secretName: rollcall-restore-identity, optional: true}}
         # The kubeconfig of the member clusters, for a network with spec.clusters.
         - name: clusters
           secret: {secretName: rollcall-clusters, optional: true}
         # Private certificate authorities, for HTTPS endpoints.
         - name: ca
           configMap: {name: rollcall-ca, optional: true}
-        # Passes the steps' logs to the container main.
-        - name: spool
-          emptyDir: {medium: Memory, sizeLimit: 1Mi}
-      containerSet:
+      # Prints the steps' logs as text, and exits with the code of the step that has failed.
+      container:
+        image: rollcall
+        command: [rollcall, print-log]
+        args: [restore-state]
+        env:
+          - {name: ROLLCALL_SPOOL, value: /spool}
         volumeMounts:
-          - {name: identity, mountPath: /identity, readOnly: true}
-          - {name: clusters, mountPath: /etc/rollcall/clusters, readOnly: true}
-          - {name: ca, mountPath: /etc/rollcall/ca, readOnly: true}
           - {name: spool, mountPath: /spool}
-        containers:
-          - &restore
-            name: restore-state
-            image: rollcall
-            command: [restore-state]
-            env:
-              - {name: ROLLCALL_BACKUP_FROM, value: "{{workflow.parameters.from}}"}
-              - name: ROLLCALL_IDENTITY_FILE
-                value: "{{=workflow.parameters.keys == 'true' ? '/identity/key.txt' : ''}}"
-              - {name: ROLLCALL_DRY_RUN, value: "{{workflow.parameters.dryRun}}"}
-              - {name: ROLLCALL_LOCK_WAIT, value: "{{workflow.parameters.lockWait}}"}
-              - {name: ROLLCALL_USER, value: "{{workflow.parameters.user}}"}
-              - {name: ROLLCALL_RUN_KIND, value: Workflow}
-              - {name: ROLLCALL_RUN_NAME, value: "{{workflow.name}}"}
-              - {name: ROLLCALL_RUN_UID, value: "{{workflow.uid}}"}
-              - {name: ROLLCALL_RUN_LABELS, value: "{{workflow.labels.json}}"}
-              - name: ROLLCALL_POD
-                valueFrom: {fieldRef: {fieldPath: metadata.name}}
-              - name: ROLLCALL_HOST
-                valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
-              - name: ROLLCALL_CLUSTER
-                valueFrom: {configMapKeyRef: {name: rollcall-cluster, key: name, optional: true}}
-              - {name: ROLLCALL_SPOOL, value: /spool}
-            envFrom: &settings
-              # Settings for all of Rollcall's pods, such as an HTTP proxy.
-              - configMapRef: {name: rollcall-settings, optional: true}
-              - secretRef: {name: rollcall-settings, optional: true}
-            securityContext: &restricted
-              allowPrivilegeEscalation: false
-              readOnlyRootFilesystem: true
-              capabilities: {drop: [ALL]}
-            resources: &resources
-              requests: {cpu: 10m, memory: 24Mi}
-              limits: {memory: 128Mi}
-          # Prints the steps' logs as text. Argo reads logs and outputs from the container of this name.
-          - name: main
-            image: rollcall
-            command: [rollcall, print-log]
-            args: [restore-state]
-            env:
-              - {name: ROLLCALL_SPOOL, value: /spool}
-            envFrom: *settings
-            securityContext: *restricted
-            resources: *resources
-      # argo get prints these parameters.
+        securityContext: &from-configmap-restricted
+          allowPrivilegeEscalation: false
+          readOnlyRootFilesystem: true
+          capabilities: {drop: [ALL]}
+        resources: &from-configmap-resources
+          requests: {cpu: 10m, memory: 24Mi}
+          limits: {memory: 128Mi}
+      # The steps. They are not a containerSet, on which argo retry crashes.
+      sidecars:
+        - name: restore-state
+          image: rollcall
+          command: [restore-state]
+          env: &from-configmap-env
+            - {name: ROLLCALL_BACKUP_FROM, value: "{{inputs.parameters.from}}"}
+            - {name: ROLLCALL_IDENTITY_FILE, value: "{{=inputs.parameters['keys'] == 'true' ? '/identity/key.txt' : ''}}"}
+            - {name: ROLLCALL_DRY_RUN, value: "{{inputs.parameters.dryRun}}"}
+            - {name: ROLLCALL_LOCK_WAIT, value: "{{inputs.parameters.lockWait}}"}
+            - {name: ROLLCALL_USER, value: "{{inputs.parameters.user}}"}
+            - {name: ROLLCALL_RUN_KIND, value: Workflow}
+            - {name: ROLLCALL_RUN_NAME, value: "{{workflow.name}}"}
+            - {name: ROLLCALL_RUN_UID, value: "{{workflow.uid}}"}
+            - {name: ROLLCALL_RUN_NODE, value: "{{node.name}}"}
+            - {name: ROLLCALL_RUN_LABELS, value: "{{workflow.labels.json}}"}
+            - name: ROLLCALL_POD
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - name: ROLLCALL_HOST
+              valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
+            - name: ROLLCALL_CLUSTER
+              valueFrom: {configMapKeyRef: {name: rollcall-cluster, key: name, optional: true}}
+            - {name: ROLLCALL_SPOOL, value: /spool}
+            - {name: ROLLCALL_OUT, value: /spool/out}
+          envFrom: &from-configmap-settings
+            # Settings for all of Rollcall's pods, such as an HTTP proxy.
+            - configMapRef: {name: rollcall-settings, optional: true}
+            - secretRef: {name: rollcall-settings, optional: true}
+          volumeMounts: &from-configmap-mounts
+            - {name: spool, mountPath: /spool}
+            - {name: identity, mountPath: /identity, readOnly: true}
+            - {name: clusters, mountPath: /etc/rollcall/clusters, readOnly: true}
+            - {name: ca, mountPath: /etc/rollcall/ca, readOnly: true}
+          securityContext: *from-configmap-restricted
+          resources: *from-configmap-resources
       outputs:
         parameters:
-          # The exit handler sets the value. This entry keeps result first in the list, for scripts that read it by index.
-          - {name: result, globalName: result, value: ""}
-          - name: proof
-            globalName: proof
-            valueFrom: {path: /spool/proof, default: none}
+          - {name: result, globalName: result, valueFrom: {path: /spool/result, default: the pod ended without a result}}
+          - {name: proof, globalName: proof, valueFrom: {path: /spool/proof, default: none}}
+          - {name: report, globalName: report, valueFrom: {path: /spool/report, default: '{"phase":"Failed","message":"the pod ended without a result"}'}}
     - name: from-volume
       annotations:
         workflows.argoproj.io/description: Restores the document on the claim's volume.
-      retryStrategy: *retry
+      inputs:
+        parameters:
+          - {name: from, default: "configmap/rollcall-backup"}
+          - {name: claim, default: ""}
+          - {name: keys, default: "false"}
+          - {name: dryRun, default: "false"}
+          - {name: lockWait, default: 0s}
+          - {name: user, default: ""}
+      serviceAccountName: rollcall-restore
+      metadata:
+        labels:
+          app.kubernetes.io/name: rollcall
+          app.kubernetes.io/part-of: rollcall
+          rollcall.dev/operation: restore-state
+        annotations:
+          # The steps connect directly to the API server and the nodes. A mesh sidecar would outlive them.
+          sidecar.istio.io/inject: "false"
+          linkerd.io/inject: disabled
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        runAsGroup: 65532
+        fsGroup: 65532
+        seccompProfile: {type: RuntimeDefault}
+      # Argo's init and wait containers must pass Pod Security "restricted" and a memory quota,
+      # regardless of the controller's configuration.
+      podSpecPatch: |
+        enableServiceLinks: false
+        automountServiceAccountToken: true
+        terminationGracePeriodSeconds: 30
+        initContainers:
+          - name: init
+            securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
+            resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
+        containers:
+          - name: wait
+            securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
+            resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
+      # Each wait has its own timeout. This deadline ends only a pod that hangs.
+      activeDeadlineSeconds: 86400
+      retryStrategy:
+        limit: "2"
+        # Argo waits before it evaluates the expression, so the first backoff delays every refusal.
+        backoff: {duration: 2s, factor: 7}
+        # A step's own failure has an exit code from 1 to 8 and a message. It is final, unlike an eviction or a transient error.
+        retryPolicy: Always
+        expression: "!(lastRetry.message matches '^main: Error [(]exit code [1-8][)]: ')"
       volumes:
-        - *identity
+        # The steps' logs and results. Keys are never written here.
+        - name: spool
+          emptyDir: {medium: Memory, sizeLimit: 2Mi}
+        - {name: identity, secret: {secretName: rollcall-restore-identity, optional: true}}
+        - {name: backup, persistentVolumeClaim: {claimName: "{{inputs.parameters.claim}}"}}
         # The kubeconfig of the member clusters, for a network with spec.clusters.
         - name: clusters
           secret: {secretName: rollcall-clusters, optional: true}
         # Private certificate authorities, for HTTPS endpoints.
         - name: ca
           configMap: {name: rollcall-ca, optional: true}
-        # Passes the steps' logs to the container main.
-        - name: spool
-          emptyDir: {medium: Memory, sizeLimit: 1Mi}
-        - name: backup
-          persistentVolumeClaim: {claimName: "{{workflow.parameters.claim}}", readOnly: true}
-      containerSet:
+      # Prints the steps' logs as text, and exits with the code of the step that has failed.
+      container:
+        image: rollcall
+        command: [rollcall, print-log]
+        args: [restore-state]
+        env:
+          - {name: ROLLCALL_SPOOL, value: /spool}
         volumeMounts:
-          - {name: identity, mountPath: /identity, readOnly: true}
-          - {name: clusters, mountPath: /etc/rollcall/clusters, readOnly: true}
-          - {name: ca, mountPath: /etc/rollcall/ca, readOnly: true}
           - {name: spool, mountPath: /spool}
-          - {name: backup, mountPath: /backup, readOnly: true}
-        containers:
-          - *restore
-          # Prints the steps' logs as text. Argo reads logs and outputs from the container of this name.
-          - name: main
-            image: rollcall
-            command: [rollcall, print-log]
-            args: [restore-state]
-            env:
-              - {name: ROLLCALL_SPOOL, value: /spool}
-            envFrom: *settings
-            securityContext: *restricted
-            resources: *resources
-      # argo get prints these parameters.
+        securityContext: &from-volume-restricted
+          allowPrivilegeEscalation: false
+          readOnlyRootFilesystem: true
+          capabilities: {drop: [ALL]}
+        resources: &from-volume-resources
+          requests: {cpu: 10m, memory: 24Mi}
+          limits: {memory: 128Mi}
+      # The steps. They are not a containerSet, on which argo retry crashes.
+      sidecars:
+        - name: restore-state
+          image: rollcall
+          command: [restore-state]
+          env: &from-volume-env
+            - {name: ROLLCALL_BACKUP_FROM, value: "{{inputs.parameters.from}}"}
+            - {name: ROLLCALL_IDENTITY_FILE, value: "{{=inputs.parameters['keys'] == 'true' ? '/identity/key.txt' : ''}}"}
+            - {name: ROLLCALL_DRY_RUN, value: "{{inputs.parameters.dryRun}}"}
+            - {name: ROLLCALL_LOCK_WAIT, value: "{{inputs.parameters.lockWait}}"}
+            - {name: ROLLCALL_USER, value: "{{inputs.parameters.user}}"}
+            - {name: ROLLCALL_RUN_KIND, value: Workflow}
+            - {name: ROLLCALL_RUN_NAME, value: "{{workflow.name}}"}
+            - {name: ROLLCALL_RUN_UID, value: "{{workflow.uid}}"}
+            - {name: ROLLCALL_RUN_NODE, value: "{{node.name}}"}
+            - {name: ROLLCALL_RUN_LABELS, value: "{{workflow.labels.json}}"}
+            - name: ROLLCALL_POD
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - name: ROLLCALL_HOST
+              valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
+            - name: ROLLCALL_CLUSTER
+              valueFrom: {configMapKeyRef: {name: rollcall-cluster, key: name, optional: true}}
+            - {name: ROLLCALL_SPOOL, value: /spool}
+            - {name: ROLLCALL_OUT, value: /spool/out}
+          envFrom: &from-volume-settings
+            # Settings for all of Rollcall's pods, such as an HTTP proxy.
+            - configMapRef: {name: rollcall-settings, optional: true}
+            - secretRef: {name: rollcall-settings, optional: true}
+          volumeMounts: &from-volume-mounts
+            - {name: spool, mountPath: /spool}
+            - {name: identity, mountPath: /identity, readOnly: true}
+            - {name: backup, mountPath: /backup, readOnly: true}
+            - {name: clusters, mountPath: /etc/rollcall/clusters, readOnly: true}
+            - {name: ca, mountPath: /etc/rollcall/ca, readOnly: true}
+          securityContext: *from-volume-restricted
+          resources: *from-volume-resources
       outputs:
         parameters:
-          # The exit handler sets the value. This entry keeps result first in the list, for scripts that read it by index.
-          - {name: result, globalName: result, value: ""}
-          - name: proof
-            globalName: proof
-            valueFrom: {path: /spool/proof, default: none}
-    - name: end
+          - {name: result, globalName: result, valueFrom: {path: /spool/result, default: the pod ended without a result}}
+          - {name: proof, globalName: proof, valueFrom: {path: /spool/proof, default: none}}
+          - {name: report, globalName: report, valueFrom: {path: /spool/report, default: '{"phase":"Failed","message":"the pod ended without a result"}'}}
+    - name: restore-state
       annotations:
-        workflows.argoproj.io/description: Reports the result.
-      steps:
-        # A template must have a step.
-        - - {name: no-cleanup, template: end, when: "false"}
-      # argo get prints this parameter. Argo sets the workflow's own message, and the message of a
-      # failed pod is the step's JSON report.
-      outputs:
+        workflows.argoproj.io/description: Uses a ConfigMap, or the claim's volume.
+      inputs:
         parameters:
-          - name: result
-            globalName: result
-            valueFrom:
-              # An error in the expression must not fail the workflow.
-              default: see the messages of the steps
-              # Selects a step's final report, or else the last attempt of a pod. Base64 keeps Argo from
-              # evaluating the text of a message.
-              expression: |
-                let decoded = fromJSON(fromBase64('{{=toBase64(workflow.failures)}}'));
-                let nodes = (type(decoded) == 'string' ? fromJSON(decoded) : decoded) ?? [];
-                let failed = sortBy(filter(nodes, .templateName != 'release-lock'), string(.finishedAt));
-                let cause = findLast(failed, .message matches '^[^{]*exit code [1-8][)]: [{]') ?? findLast(failed, .displayName matches '[(][0-9]+[)]$');
-                '{{=workflow.status}}' == 'Succeeded' ? 'succeeded' :
-                !(cause.message matches '^[^{]*[)]: [{]"exitCode":[1-9]') ? cause.message :
-                (let report = fromJSON(cause.message[indexOf(cause.message, '{'):]);
-                report.message endsWith ' ...' && report.next != nil ? report.message + '; ' + report.next : report.message)
+          - {name: from, default: "configmap/rollcall-backup"}
+          - {name: claim, default: ""}
+          - {name: keys, default: "false"}
+          - {name: dryRun, default: "false"}
+          - {name: lockWait, default: 0s}
+          - {name: user, default: ""}
+      steps:
+        - - name: run
+            template: from-configmap
+            when: "{{=inputs.parameters.claim == ''}}"
+            arguments:
+              parameters:
+                - {name: from, value: "{{inputs.parameters.from}}"}
+                - {name: claim, value: "{{inputs.parameters.claim}}"}
+                - {name: keys, value: "{{inputs.parameters.keys}}"}
+                - {name: dryRun, value: "{{inputs.parameters.dryRun}}"}
+                - {name: lockWait, value: "{{inputs.parameters.lockWait}}"}
+                - {name: user, value: "{{inputs.parameters.user}}"}
+          - name: run-with-claim
+            template: from-volume
+            when: "{{=inputs.parameters.claim != ''}}"
+            arguments:
+              parameters:
+                - {name: from, value: "{{inputs.parameters.from}}"}
+                - {name: claim, value: "{{inputs.parameters.claim}}"}
+                - {name: keys, value: "{{inputs.parameters.keys}}"}
+                - {name: dryRun, value: "{{inputs.parameters.dryRun}}"}
+                - {name: lockWait, value: "{{inputs.parameters.lockWait}}"}
+                - {name: user, value: "{{inputs.parameters.user}}"}

@@ -4,6 +4,7 @@ apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:
   - artifacts.yaml
+  - scale.yaml
   - scale-up.yaml
   - scale-down.yaml
   - remove.yaml
@@ -16,3 +17,5 @@ resources:
   - resync.yaml
   - recover.yaml
   - repair.yaml
+configurations:
+  - images.yaml

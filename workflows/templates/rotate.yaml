@@ -14,11 +14,7 @@ metadata:
       run has ended. With a remote signer, put the new public key in the Secret; the run reports
       when to switch signers.
 spec:
-  entrypoint: rotate
-  # Cleans up after a failed run. Correctness does not depend on it: a terminated workflow runs no
-  # exit handler, and the next run takes over the lock of a run that has ended.
-  onExit: end
-  serviceAccountName: rollcall
+  entrypoint: submit
   # Each wait has its own timeout, such as readyTimeout. This deadline ends only a run whose pod
   # never starts.
   activeDeadlineSeconds: 86400
@@ -33,6 +29,16 @@ spec:
         histogram:
           value: "{{workflow.duration}}"
           buckets: [10, 20, 30, 60, 120, 300, 600, 1800, 3600]
+  # Disables log archiving. Otherwise a run would depend on Argo's artifact store and its Secret.
+  # The first field overrides Argo's default repository, and the second the controller's workflowDefaults.
+  artifactRepositoryRef: {configMap: rollcall-artifacts, key: none}
+  archiveLogs: false
+  ttlStrategy:
+    secondsAfterCompletion: 86400
+  workflowMetadata:
+    labels:
+      app.kubernetes.io/part-of: rollcall
+      rollcall.dev/operation: rotate
   arguments:
     parameters:
       - name: names
@@ -62,203 +68,156 @@ spec:
       - name: reason
         value: ""
         description: "Reason for the run, shown to users who wait for the lock."
-  # Disables log archiving. Otherwise a run would depend on Argo's artifact store and its Secret.
-  # The first field overrides Argo's default repository, and the second the controller's workflowDefaults.
-  artifactRepositoryRef: {configMap: rollcall-artifacts, key: none}
-  archiveLogs: false
-  ttlStrategy:
-    secondsAfterCompletion: 86400
-  workflowMetadata:
-    labels:
-      app.kubernetes.io/part-of: rollcall
-      rollcall.dev/operation: rotate
-  podMetadata:
-    labels:
-      app.kubernetes.io/name: rollcall
-      app.kubernetes.io/part-of: rollcall
-      rollcall.dev/operation: rotate
-    annotations:
-      # The steps connect directly to the API server and the nodes. A mesh sidecar would outlive them.
-      sidecar.istio.io/inject: "false"
-      linkerd.io/inject: disabled
-  securityContext:
-    runAsNonRoot: true
-    runAsUser: 65532
-    runAsGroup: 65532
-    fsGroup: 65532
-    seccompProfile: {type: RuntimeDefault}
-  # Argo's init and wait containers must pass Pod Security "restricted" and a memory quota,
-  # regardless of the controller's configuration.
-  podSpecPatch: |
-    enableServiceLinks: false
-    automountServiceAccountToken: true
-    terminationGracePeriodSeconds: 30
-    initContainers:
-      - name: init
-        securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
-        resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
-    containers:
-      - name: wait
-        securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
-        resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
   templates:
     - name: rotate
       annotations:
-        workflows.argoproj.io/description: |
-          Runs the steps in order.
-          Each step reads the current state first, so a retry repeats all steps under the same lock.
-      retryStrategy: &retry
+        workflows.argoproj.io/description: Runs the steps in order. Each reads the current state first, so a retry repeats all of them.
+      inputs:
+        parameters:
+          - {name: names}
+          - {name: signedTx, default: ""}
+          - {name: network, default: ""}
+          - {name: lockWait, default: 10m}
+          - {name: readyTimeout, default: 10m}
+          - {name: troubleAfter, default: 45s}
+          - {name: dryRun, default: "false"}
+          - {name: user, default: ""}
+          - {name: reason, default: ""}
+      serviceAccountName: rollcall
+      metadata:
+        labels:
+          app.kubernetes.io/name: rollcall
+          app.kubernetes.io/part-of: rollcall
+          rollcall.dev/operation: rotate
+        annotations:
+          # The steps connect directly to the API server and the nodes. A mesh sidecar would outlive them.
+          sidecar.istio.io/inject: "false"
+          linkerd.io/inject: disabled
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        runAsGroup: 65532
+        fsGroup: 65532
+        seccompProfile: {type: RuntimeDefault}
+      # Argo's init and wait containers must pass Pod Security "restricted" and a memory quota,
+      # regardless of the controller's configuration.
+      podSpecPatch: |
+        enableServiceLinks: false
+        automountServiceAccountToken: true
+        terminationGracePeriodSeconds: 30
+        initContainers:
+          - name: init
+            securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
+            resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
+        containers:
+          - name: wait
+            securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
+            resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
+      # Each wait has its own timeout. This deadline ends only a pod that hangs.
+      activeDeadlineSeconds: 86400
+      retryStrategy:
         limit: "2"
         # Argo waits before it evaluates the expression, so the first backoff delays every refusal.
         backoff: {duration: 2s, factor: 7}
-        # A pod is retried after an eviction, the loss of its node or a transient error. A step's own
-        # failure (exit codes 1 to 8), an out-of-memory kill and a deadline are final.
-        # Argo's executor exits with 2 if a signal arrives just after its step has ended. The step's report
-        # decides then. That of a skipped step shows whether it follows a final failure.
+        # A step's own failure has an exit code from 1 to 8 and a message. It is final, unlike an eviction or a transient error.
         retryPolicy: Always
-        expression: >-
-          lastRetry.status == 'Error' ||
-          !(lastRetry.message matches '^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)') ||
-          (lastRetry.message matches '^[^{]*exit code 2[)]: [{].exitCode.:(0|75),' && !(lastRetry.message matches 'skipped: [a-z-]+ did not succeed'))
-      volumes: &volumes
+        expression: "!(lastRetry.message matches '^main: Error [(]exit code [1-8][)]: ')"
+      volumes:
+        # The steps' logs and results. Keys are never written here.
+        - name: spool
+          emptyDir: {medium: Memory, sizeLimit: 2Mi}
         # The kubeconfig of the member clusters, for a network with spec.clusters.
         - name: clusters
           secret: {secretName: rollcall-clusters, optional: true}
         # Private certificate authorities, for HTTPS endpoints.
         - name: ca
           configMap: {name: rollcall-ca, optional: true}
-        # Passes the steps' logs to the container main.
-        - name: spool
-          emptyDir: {medium: Memory, sizeLimit: 1Mi}
-      containerSet:
-        volumeMounts: &mounts
-          - {name: clusters, mountPath: /etc/rollcall/clusters, readOnly: true}
-          - {name: ca, mountPath: /etc/rollcall/ca, readOnly: true}
+      # Prints the steps' logs as text, and exits with the code of the step that has failed.
+      container:
+        image: rollcall
+        command: [rollcall, print-log]
+        args: [run]
+        env:
+          - {name: ROLLCALL_SPOOL, value: /spool}
+        volumeMounts:
           - {name: spool, mountPath: /spool}
-        containers:
-          - name: run
-            image: rollcall
-            command: [run]
-            env: &env
-              - {name: ROLLCALL_OPERATION, value: rotate}
-              - {name: ROLLCALL_NAMES, value: "{{workflow.parameters.names}}"}
-              - {name: ROLLCALL_SIGNED_TX, value: "{{workflow.parameters.signedTx}}"}
-              - {name: ROLLCALL_NETWORK, value: "{{workflow.parameters.network}}"}
-              - {name: ROLLCALL_LOCK_WAIT, value: "{{workflow.parameters.lockWait}}"}
-              - {name: ROLLCALL_READY_TIMEOUT, value: "{{workflow.parameters.readyTimeout}}"}
-              - {name: ROLLCALL_TROUBLE_AFTER, value: "{{workflow.parameters.troubleAfter}}"}
-              - {name: ROLLCALL_DRY_RUN, value: "{{workflow.parameters.dryRun}}"}
-              - {name: ROLLCALL_USER, value: "{{workflow.parameters.user}}"}
-              - {name: ROLLCALL_REASON, value: "{{workflow.parameters.reason}}"}
-              - {name: ROLLCALL_RUN_KIND, value: Workflow}
-              - {name: ROLLCALL_RUN_NAME, value: "{{workflow.name}}"}
-              - {name: ROLLCALL_RUN_UID, value: "{{workflow.uid}}"}
-              - {name: ROLLCALL_RUN_LABELS, value: "{{workflow.labels.json}}"}
-              - name: ROLLCALL_POD
-                valueFrom: {fieldRef: {fieldPath: metadata.name}}
-              - name: ROLLCALL_HOST
-                valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
-              - name: ROLLCALL_CLUSTER
-                valueFrom: {configMapKeyRef: {name: rollcall-cluster, key: name, optional: true}}
-              - {name: ROLLCALL_SPOOL, value: /spool}
-            envFrom: &settings
-              # Settings for all of Rollcall's pods, such as an HTTP proxy.
-              - configMapRef: {name: rollcall-settings, optional: true}
-              - secretRef: {name: rollcall-settings, optional: true}
-            securityContext: &restricted
-              allowPrivilegeEscalation: false
-              readOnlyRootFilesystem: true
-              capabilities: {drop: [ALL]}
-            resources: &resources
-              requests: {cpu: 10m, memory: 24Mi}
-              limits: {memory: 128Mi}
-          # Prints the steps' logs as text. Argo reads logs and outputs from the container of this name.
-          - name: main
-            image: rollcall
-            command: [rollcall, print-log]
-            args: [run]
-            env:
-              - {name: ROLLCALL_SPOOL, value: /spool}
-            envFrom: *settings
-            securityContext: *restricted
-            resources: *resources
-      # argo get prints these parameters.
+        securityContext: &rotate-restricted
+          allowPrivilegeEscalation: false
+          readOnlyRootFilesystem: true
+          capabilities: {drop: [ALL]}
+        resources: &rotate-resources
+          requests: {cpu: 10m, memory: 24Mi}
+          limits: {memory: 128Mi}
+      # The steps. They are not a containerSet, on which argo retry crashes.
+      sidecars:
+        - name: run
+          image: rollcall
+          command: [run]
+          env: &rotate-env
+            - {name: ROLLCALL_OPERATION, value: rotate}
+            - {name: ROLLCALL_NAMES, value: "{{inputs.parameters.names}}"}
+            - {name: ROLLCALL_SIGNED_TX, value: "{{inputs.parameters.signedTx}}"}
+            - {name: ROLLCALL_NETWORK, value: "{{inputs.parameters.network}}"}
+            - {name: ROLLCALL_LOCK_WAIT, value: "{{inputs.parameters.lockWait}}"}
+            - {name: ROLLCALL_READY_TIMEOUT, value: "{{inputs.parameters.readyTimeout}}"}
+            - {name: ROLLCALL_TROUBLE_AFTER, value: "{{inputs.parameters.troubleAfter}}"}
+            - {name: ROLLCALL_DRY_RUN, value: "{{inputs.parameters.dryRun}}"}
+            - {name: ROLLCALL_USER, value: "{{inputs.parameters.user}}"}
+            - {name: ROLLCALL_REASON, value: "{{inputs.parameters.reason}}"}
+            - {name: ROLLCALL_RUN_KIND, value: Workflow}
+            - {name: ROLLCALL_RUN_NAME, value: "{{workflow.name}}"}
+            - {name: ROLLCALL_RUN_UID, value: "{{workflow.uid}}"}
+            - {name: ROLLCALL_RUN_NODE, value: "{{node.name}}"}
+            - {name: ROLLCALL_RUN_LABELS, value: "{{workflow.labels.json}}"}
+            - name: ROLLCALL_POD
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - name: ROLLCALL_HOST
+              valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
+            - name: ROLLCALL_CLUSTER
+              valueFrom: {configMapKeyRef: {name: rollcall-cluster, key: name, optional: true}}
+            - {name: ROLLCALL_SPOOL, value: /spool}
+            - {name: ROLLCALL_OUT, value: /spool/out}
+          envFrom: &rotate-settings
+            # Settings for all of Rollcall's pods, such as an HTTP proxy.
+            - configMapRef: {name: rollcall-settings, optional: true}
+            - secretRef: {name: rollcall-settings, optional: true}
+          volumeMounts: &rotate-mounts
+            - {name: spool, mountPath: /spool}
+            - {name: clusters, mountPath: /etc/rollcall/clusters, readOnly: true}
+            - {name: ca, mountPath: /etc/rollcall/ca, readOnly: true}
+          securityContext: *rotate-restricted
+          resources: *rotate-resources
       outputs:
         parameters:
-          # The exit handler sets the value. This entry keeps result first in the list, for scripts that read it by index.
-          - {name: result, globalName: result, value: ""}
-          - name: proof
-            globalName: proof
-            valueFrom: {path: /spool/proof, default: none}
-    - name: end
+          - {name: result, globalName: result, valueFrom: {path: /spool/result, default: the pod ended without a result}}
+          - {name: proof, globalName: proof, valueFrom: {path: /spool/proof, default: none}}
+          - {name: report, globalName: report, valueFrom: {path: /spool/report, default: '{"phase":"Failed","message":"the pod ended without a result"}'}}
+    # Without this parent, the message of a failed Workflow would be about the retry expression.
+    - name: submit
       annotations:
-        workflows.argoproj.io/description: Reports the result, and releases the lock of a run that was killed. Other runs release the lock themselves.
+        workflows.argoproj.io/description: Runs the template rotate with the Workflow's parameters.
+      inputs:
+        parameters:
+          - {name: names}
+          - {name: signedTx, default: ""}
+          - {name: network, default: ""}
+          - {name: lockWait, default: 10m}
+          - {name: readyTimeout, default: 10m}
+          - {name: troubleAfter, default: 45s}
+          - {name: dryRun, default: "false"}
+          - {name: user, default: ""}
+          - {name: reason, default: ""}
       steps:
-        - - name: release-lock
-            template: release-lock
-            # A step that reported its own failure has already released the lock.
-            # The condition must stay true after this step's own failure, or Argo never ends the workflow.
-            when: "{{=workflow.status != 'Succeeded' &&
-              (!(workflow.failures matches 'exit code [1-8][)]: [{]') || workflow.failures matches 'release-lock[(]')}}"
-            # The workflow has failed in any case, and its result must still be reported.
-            continueOn: {failed: true, error: true}
-      # argo get prints this parameter. Argo sets the workflow's own message, and the message of a
-      # failed pod is the step's JSON report.
-      outputs:
-        parameters:
-          - name: result
-            globalName: result
-            valueFrom:
-              # An error in the expression must not fail the workflow.
-              default: see the messages of the steps
-              # Selects a step's final report, or else the last attempt of a pod. Base64 keeps Argo from
-              # evaluating the text of a message.
-              expression: |
-                let decoded = fromJSON(fromBase64('{{=toBase64(workflow.failures)}}'));
-                let nodes = (type(decoded) == 'string' ? fromJSON(decoded) : decoded) ?? [];
-                let failed = sortBy(filter(nodes, .templateName != 'release-lock'), string(.finishedAt));
-                let cause = findLast(failed, .message matches '^[^{]*exit code [1-8][)]: [{]') ?? findLast(failed, .displayName matches '[(][0-9]+[)]$');
-                '{{=workflow.status}}' == 'Succeeded' ? 'succeeded' :
-                !(cause.message matches '^[^{]*[)]: [{]"exitCode":[1-9]') ? cause.message :
-                (let report = fromJSON(cause.message[indexOf(cause.message, '{'):]);
-                report.message endsWith ' ...' && report.next != nil ? report.message + '; ' + report.next : report.message)
-    - name: release-lock
-      annotations:
-        workflows.argoproj.io/description: Releases the lock if this run still holds it, and records the failure.
-      retryStrategy: *retry
-      volumes: *volumes
-      containerSet:
-        volumeMounts: *mounts
-        containers:
-          - name: release-lock
-            image: rollcall
-            command: [release-lock]
-            # Other parameters are omitted, because an invalid value may have caused the failure.
-            env:
-              - {name: ROLLCALL_OPERATION, value: rotate}
-              - {name: ROLLCALL_NETWORK, value: "{{workflow.parameters.network}}"}
-              - {name: ROLLCALL_USER, value: "{{workflow.parameters.user}}"}
-              - {name: ROLLCALL_RUN_KIND, value: Workflow}
-              - {name: ROLLCALL_RUN_NAME, value: "{{workflow.name}}"}
-              - {name: ROLLCALL_RUN_UID, value: "{{workflow.uid}}"}
-              - {name: ROLLCALL_RUN_LABELS, value: "{{workflow.labels.json}}"}
-              - name: ROLLCALL_POD
-                valueFrom: {fieldRef: {fieldPath: metadata.name}}
-              - name: ROLLCALL_HOST
-                valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
-              - name: ROLLCALL_CLUSTER
-                valueFrom: {configMapKeyRef: {name: rollcall-cluster, key: name, optional: true}}
-              - {name: ROLLCALL_SPOOL, value: /spool}
-            envFrom: *settings
-            securityContext: *restricted
-            resources: *resources
-          # Prints the steps' logs as text. Argo reads logs and outputs from the container of this name.
-          - name: main
-            image: rollcall
-            command: [rollcall, print-log]
-            args: [release-lock]
-            env:
-              - {name: ROLLCALL_SPOOL, value: /spool}
-            envFrom: *settings
-            securityContext: *restricted
-            resources: *resources
+        - - name: run
+            template: rotate
+            arguments:
+              parameters:
+                - {name: names, value: "{{inputs.parameters.names}}"}
+                - {name: signedTx, value: "{{inputs.parameters.signedTx}}"}
+                - {name: network, value: "{{inputs.parameters.network}}"}
+                - {name: lockWait, value: "{{inputs.parameters.lockWait}}"}
+                - {name: readyTimeout, value: "{{inputs.parameters.readyTimeout}}"}
+                - {name: troubleAfter, value: "{{inputs.parameters.troubleAfter}}"}
+                - {name: dryRun, value: "{{inputs.parameters.dryRun}}"}
+                - {name: user, value: "{{inputs.parameters.user}}"}
+                - {name: reason, value: "{{inputs.parameters.reason}}"}

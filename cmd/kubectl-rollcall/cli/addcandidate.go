@@ -79,6 +79,7 @@ func (o *globalOptions) runAddCandidate(cmd *cobra.Command, flags candidateFlags
 		return err
 	}
 	session.Common.Operation, session.RPCTransport = step.Operation(cmd.Name()), census.NewPodProxy(session.Clients, validatorNetwork)
+	session.Common.User = kubernetesUser(ctx, session.Clients)
 	if err := session.UseNetwork(validatorNetwork); err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/rollcall-dev/rollcall/internal/runs"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
 const (
@@ -64,7 +65,7 @@ func (t *target) awaitSuccess(ctx context.Context, run runs.Run, checkNow <-chan
 // network's lock. Another run may hold the lock already. hasSucceeded returns false after any error, such as a missing permission to read the
 // lock. The caller then gets the result from the Workflow or Job.
 func (t *target) hasSucceeded(ctx context.Context, run runs.Run) bool {
-	s, operation := t.session, string(t.session.Common.Operation)
+	s, operation := t.session, t.session.Common.Operation
 	n, err := s.Store.Get(ctx)
 	if err != nil || runs.FindSucceededOperation(n, run.UID, operation) == nil {
 		return false
@@ -80,8 +81,6 @@ func (t *target) hasSucceeded(ctx context.Context, run runs.Run) bool {
 	if lockState.Info.IsHeld && lockState.Info.Holder.Run.UID == run.UID {
 		return false
 	}
-	// Read the status again. Since the first read, a retry of the run may have overwritten the operation's entry and released the lock. This
-	// can happen if the cluster runs an older Rollcall image.
-	n, err = s.Store.Get(ctx)
-	return err == nil && runs.FindSucceededOperation(n, run.UID, operation) != nil
+	t.record = network.FindOperation(n, run.UID, operation)
+	return true
 }

@@ -13,6 +13,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
 	typedcorev1 "k8s.io/client-go/kubernetes/typed/core/v1"
 	"k8s.io/client-go/rest"
@@ -99,7 +100,7 @@ func (f *logStreamer) followPods(ctx context.Context, s *step.Session, selector 
 		return
 	}
 	pods := client.CoreV1().Pods(s.Clients.Namespace)
-	printed, lastProblem := map[string]bool{}, ""
+	printed, lastProblem := map[types.UID]bool{}, "" // Argo recreates a deleted pod under the same name
 	for runEnded := false; ctx.Err() == nil; {
 		select {
 		case <-ended: // list the pods once more, because a pod may have run since the previous poll
@@ -120,13 +121,13 @@ func (f *logStreamer) followPods(ctx context.Context, s *step.Session, selector 
 				lastProblem = problem
 				f.printWaitReason(problem)
 			}
-			if !printed[pod.Name] && pod.Status.Phase != corev1.PodPending {
-				printed[pod.Name] = true
+			if !printed[pod.UID] && pod.Status.Phase != corev1.PodPending {
+				printed[pod.UID] = true
 				f.followPod(ctx, pods, &pod)
 			}
 		}
 		// Return only when the newest pod's log is printed. A short run can succeed before the kubelet reports that its pod is running.
-		if runEnded && (len(list.Items) == 0 || printed[list.Items[len(list.Items)-1].Name]) {
+		if runEnded && (len(list.Items) == 0 || printed[list.Items[len(list.Items)-1].UID]) {
 			return
 		}
 		pause, wake := time.Second, ended
@@ -141,14 +142,9 @@ func (f *logStreamer) followPods(ctx context.Context, s *step.Session, selector 
 	}
 }
 
-// argoNodeName is the annotation in which Argo stores a pod's position in the Workflow. It contains ".onExit" for an exit handler.
-const argoNodeName = "workflows.argoproj.io/node-name"
-
 // followPod prints the logs of a pod's containers one after another. Each container runs one step of the operation, in that order.
 func (f *logStreamer) followPod(ctx context.Context, pods typedcorev1.PodInterface, pod *corev1.Pod) {
-	if !strings.Contains(pod.Annotations[argoNodeName], ".onExit") {
-		f.BeginAttempt()
-	}
+	f.BeginAttempt()
 	for _, container := range pod.Spec.Containers {
 		isArgoSidecar := container.Name == "wait" || container.Name == "supervisor"
 		onlyCopiesLogs := slices.Contains(container.Command, spool.Command)
@@ -159,7 +155,7 @@ func (f *logStreamer) followPod(ctx context.Context, pods typedcorev1.PodInterfa
 		if err != nil {
 			continue
 		}
-		if container.Name == runs.TryImageTemplate {
+		if pod.Spec.ServiceAccountName == runs.TryImageAccount {
 			_ = log.Close()
 			printImageTest(f.Progress, container.Image, pod.Spec)
 			return

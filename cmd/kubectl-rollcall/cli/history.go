@@ -1,15 +1,20 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/duration"
+	"k8s.io/utils/ptr"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
@@ -42,7 +47,8 @@ func (o *globalOptions) historyCommand() *cobra.Command {
 type historyResult struct {
 	Operations []v1alpha1.Operation `json:"operations"` // newest first
 
-	newestPhase string // the phase to display for the newest operation; see lastPhase
+	last      *v1alpha1.Operation
+	lastPhase string // the phase to display for the last operation
 }
 
 func historyOf(n *v1alpha1.ValidatorNetwork) historyResult {
@@ -50,7 +56,15 @@ func historyOf(n *v1alpha1.ValidatorNetwork) historyResult {
 	if last := n.Status.LastOperation; last != nil {
 		operations = append([]v1alpha1.Operation{*last}, operations...)
 	}
-	return historyResult{Operations: orEmpty(operations), newestPhase: lastPhase(n)}
+	result := historyResult{Operations: orEmpty(slices.Clone(operations))}
+	if len(operations) > 0 {
+		result.last, result.lastPhase = n.Status.LastOperation, lastPhase(n)
+	}
+	// An entry of add-candidate may be newer than those before it.
+	slices.SortStableFunc(result.Operations, func(a, b v1alpha1.Operation) int {
+		return ptr.Deref(b.StartedAt, metav1.Time{}).Compare(ptr.Deref(a.StartedAt, metav1.Time{}).Time)
+	})
+	return result
 }
 
 // lastPhase returns the phase of the last operation for display, which is "Retrying" while a failed operation is being retried. It returns an
@@ -71,11 +85,11 @@ func (r historyResult) writeText(w io.Writer) error {
 		return err
 	}
 	table := newTable(w)
-	fmt.Fprintln(table, "TOKEN\tOPERATION\tTO\tPHASE\tSTEP\tUSER\tRUN\tSTARTED\tTOOK\tMESSAGE")
-	for i, op := range r.Operations {
+	fmt.Fprintln(table, "OPERATION\tTO\tPHASE\tCHANGED\tUSER\tRUN\tSTARTED\tTOOK\tREASON\tMESSAGE")
+	for _, op := range r.Operations {
 		phase := string(op.Phase)
-		if i == 0 && r.newestPhase != "" {
-			phase = r.newestPhase
+		if r.last != nil && op.Token == r.last.Token && op.Run == r.last.Run {
+			phase = r.lastPhase
 		}
 		started, elapsed := "-", "-"
 		if op.StartedAt != nil {
@@ -84,9 +98,9 @@ func (r historyResult) writeText(w io.Writer) error {
 				elapsed = duration.HumanDuration(op.FinishedAt.Sub(op.StartedAt.Time))
 			}
 		}
-		// Token is the lock's fencing token, a number that rises with each acquisition.
-		fmt.Fprintf(table, "%d\t%s\t%d\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", op.Token, op.Type, op.Validators, phase, op.Step, op.User,
-			strings.TrimSpace(op.Run.Kind+" "+op.Run.Name), started, elapsed, op.Message)
+		fmt.Fprintf(table, "%s\t%d\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", op.Type, op.Validators, phase,
+			cmp.Or(fault.Truncate(strings.Join(op.Changed, ","), 40), "-"), op.User, cmp.Or(strings.TrimSpace(op.Run.Kind+" "+op.Run.Name), "-"),
+			started, elapsed, cmp.Or(strings.Join(strings.Fields(op.Reason), " "), "-"), op.Message)
 	}
 	return table.Flush()
 }

@@ -10,8 +10,6 @@ import (
 
 	"github.com/spf13/cobra"
 	"sigs.k8s.io/yaml"
-
-	"github.com/rollcall-dev/rollcall/internal/runs"
 )
 
 // result is what a command prints. Scripts rely on its JSON form, which must therefore stay compatible.
@@ -32,7 +30,7 @@ type outputFlag struct {
 	allowed []string
 	// submittedRun is the Workflow or Job that the command has submitted; it is printed with an error. It points to the zero value before the
 	// submission, and is nil for a command that never submits anything.
-	submittedRun *runs.Run
+	submittedRun *runResult
 }
 
 // addOutputFlag adds --output, which accepts json, yaml and the extra formats.
@@ -46,7 +44,7 @@ func addOutputFlag(cmd *cobra.Command, extra ...string) *outputFlag {
 // addRunOutputFlag is like addOutputFlag, for a command that plans an operation or submits it as a Workflow or Job.
 func addRunOutputFlag(cmd *cobra.Command) *outputFlag {
 	o := addOutputFlag(cmd)
-	o.submittedRun = &runs.Run{}
+	o.submittedRun = &runResult{}
 	return o
 }
 

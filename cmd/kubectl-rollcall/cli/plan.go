@@ -15,10 +15,12 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain/adapters"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/rbac"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/internal/step/steplog"
 	"github.com/rollcall-dev/rollcall/steps/loadkeys"
@@ -72,6 +74,13 @@ func (t *target) planLocally(ctx context.Context, caller remedy.Caller, out io.W
 	session.Common.DryRun, session.Common.AllowPause = true, t.planConfig.AllowPause
 	session.RPCTransport = census.NewPodProxy(session.Clients, t.network)
 	session.Out, session.Caller = out, caller
+	if session.Common.Operation == operation.Scale {
+		workloads, err := workload.New(session.Clients, t.network).List(ctx)
+		if err != nil {
+			return err
+		}
+		session.Common.Operation = network.ScaleDirection(t.network, workloads, int(session.Common.Wanted))
+	}
 	session.SetLogger(slog.New(slog.DiscardHandler)) // discard the log, because each step's result is printed below
 	for _, nextStep := range []step.Step{loadkeys.Step.With(loadkeys.Config{}), planstep.Step.With(t.planConfig)} {
 		stepResult, err := nextStep.In(ctx, session)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
@@ -18,6 +19,16 @@ type runResult struct {
 	Name      string `json:"name"`
 	// UID also appears in the output of "kubectl rollcall history", so that a script can find the run there.
 	UID string `json:"uid"`
+	// Operation is that entry of the history. It is nil with --wait=false, and if the run has failed before it had the lock.
+	*v1alpha1.Operation
+}
+
+func (t *target) result() runResult {
+	result := runResult{Kind: t.run.Kind, Namespace: t.run.Namespace, Name: t.run.Name, UID: t.run.UID, Operation: t.record.DeepCopy()}
+	if result.Operation != nil {
+		result.Plan = ""
+	}
+	return result
 }
 
 // runAndPrintResult calls action, which plans or submits the target's operation, and prints the result in the format of --output.
@@ -36,12 +47,12 @@ func (o *outputFlag) runAndPrintResult(cmd *cobra.Command, t *target, dryRun boo
 	out := cmd.OutOrStdout()
 	cmd.SetOut(o.progressWriter(cmd))
 	err := action()
-	o.submittedRun = &t.run
+	o.submittedRun = new(t.result())
 	switch {
 	case err != nil || !o.isStructured():
 		return err
 	case !dryRun:
-		return o.encode(out, runResult{t.run.Kind, t.run.Namespace, t.run.Name, t.run.UID})
+		return o.encode(out, o.submittedRun)
 	case t.results.Plan == "":
 		return missingResultError("plan")
 	}
@@ -78,8 +89,7 @@ func printFailure(cmd *cobra.Command, w io.Writer, err error) error {
 		return nil
 	}
 	code, caller := fault.CodeOf(err), callerFromFlags(cmd)
-	run := output.submittedRun
-	details := failureDetails{ExitCode: code, Reason: code.String(), Run: runResult{run.Kind, run.Namespace, run.Name, run.UID}}
+	details := failureDetails{ExitCode: code, Reason: code.String(), Run: *output.submittedRun}
 	details.Message, details.Cause, details.Next = fault.Describe(err).RenderParts(caller)
 	details.Remedies = orEmpty(caller.Remedies(details.Reason, fault.Message(err)))
 	return output.encode(w, failedResult{details})

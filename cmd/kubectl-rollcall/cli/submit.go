@@ -4,15 +4,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os/user"
 	"strings"
 
 	"github.com/spf13/cobra"
+	authenticationv1 "k8s.io/api/authentication/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/rand"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/runs"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
 // submit submits the operation as a run, which is an Argo Workflow or a Job. Unless --wait=false is set, it follows
@@ -62,7 +65,7 @@ func (t *target) followRun(cmd *cobra.Command, runner runs.Runner, followOptions
 		if err != nil {
 			return fault.Wrap(err, "cannot read the result of %s", run)
 		}
-		outcome = outcome.CorrectedByStatus(n, string(t.session.Common.Operation))
+		outcome, t.record = outcome.CorrectedByStatus(n, t.session.Common.Operation), network.FindOperation(n, run.UID, t.session.Common.Operation)
 	}
 	// If the lock was busy, the run's own error lists every field of the lock in one long line. Prefer a shorter error.
 	if !outcome.Succeeded && outcome.IsLockBusy() {
@@ -87,13 +90,20 @@ func (t *target) buildRequest(cmd *cobra.Command, flags runnerFlags, values oper
 	if t.argumentName != "" {
 		set(t.argumentName, t.argumentValue)
 	}
-	if currentUser, err := user.Current(); err == nil {
-		set(operation.ParamUser, currentUser.Username)
-	}
+	set(operation.ParamUser, kubernetesUser(cmd.Context(), t.session.Clients))
 	return runs.Request{
 		Name: string(op.Name) + "-" + rand.String(5), Template: string(op.Name), Network: t.network.Name,
 		Parameters: parameters, RequiredParameters: explicitParameters(cmd, op, values), InstanceID: flags.instanceID(cmd),
 	}
+}
+
+// kubernetesUser returns the name under which the API server knows the caller; empty if it is unknown.
+func kubernetesUser(ctx context.Context, clients *kube.Clients) string {
+	review, err := clients.Kube.AuthenticationV1().SelfSubjectReviews().Create(ctx, &authenticationv1.SelfSubjectReview{}, metav1.CreateOptions{})
+	if err != nil {
+		return ""
+	}
+	return review.Status.UserInfo.Username
 }
 
 // startRun submits a request as an Argo Workflow. It creates a Job instead if asJob is true or Argo is not installed.

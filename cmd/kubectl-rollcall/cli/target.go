@@ -9,7 +9,6 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/runs"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -25,10 +24,11 @@ type target struct {
 	// argumentName is the operation's parameter that the positional argument sets, such as "validators" for "scale 5". argumentValue is the
 	// value of that parameter.
 	argumentName, argumentValue string
-	planConfig                  plan.Config     // the configuration of a plan that is made in this process
-	description                 string          // a description for messages, such as "scale-up to 5"
-	run                         runs.Run        // the Workflow or Job, once it is submitted
-	results                     steplog.Results // the results of the run, or of the plan that was computed in this process
+	planConfig                  plan.Config         // the configuration of a plan that is made in this process
+	description                 string              // a description for messages, such as "scale-up to 5"
+	run                         runs.Run            // the Workflow or Job, once it is submitted
+	record                      *v1alpha1.Operation // the run's entry of the history, once the run has ended
+	results                     steplog.Results     // the results of the run, or of the plan that was computed in this process
 }
 
 // targetFromArgs returns the target that a command's positional arguments specify.
@@ -50,7 +50,7 @@ func (o *globalOptions) targetFromArgs(cmd *cobra.Command, op operation.Operatio
 	return t, nil
 }
 
-// targetForCount returns the target for scaling to the given number of validators. It chooses between scale-up and scale-down.
+// targetForCount returns the target for scaling to the given number of validators.
 func (o *globalOptions) targetForCount(cmd *cobra.Command, number string) (*target, error) {
 	var desired step.ValidatorCount
 	if err := desired.UnmarshalText([]byte(number)); err != nil {
@@ -64,14 +64,7 @@ func (o *globalOptions) targetForCount(cmd *cobra.Command, number string) (*targ
 	if err := network.CheckCount(validatorNetwork, int(desired)); err != nil {
 		return nil, err
 	}
-	workloads, err := workload.New(session.Clients, validatorNetwork).List(cmd.Context())
-	if err != nil {
-		return nil, err
-	}
-	session.Common.Operation = operation.ScaleUp
-	if network.NeedsScaleDown(validatorNetwork, workloads.Layout, workloads.SharedStatefulSet, int(desired)) {
-		session.Common.Operation = operation.ScaleDown
-	}
+	session.Common.Operation = operation.Scale
 	return &target{
 		session: session, network: validatorNetwork, argumentName: operation.ParamValidators, argumentValue: strconv.Itoa(int(desired)),
 		description: operation.Get(session.Common.Operation).Headline(int(desired)),

@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/kube"
 )
 
 // This file finds out whether the run (a Workflow, Job or Pod) that holds a lock has ended. Another run can then take
@@ -52,13 +53,31 @@ func (l *Lock) lookUpRun(ctx context.Context, reading lockReading) runState {
 				"do", fmt.Sprintf("grant this service account permission to get %s in namespace %s", resource, namespace))
 		}
 		return runState{}
-	case string(object.GetUID()) != run.UID:
+	case string(object.GetUID()) != v1alpha1.ObjectUID(run.UID):
 		return runState{endReason: fmt.Sprintf("%s %s no longer exists; a new object has the same name", run.Kind, run.Name)}
 	}
 	if phase := finalPhaseOf(object); phase != "" {
 		return runState{endReason: fmt.Sprintf("%s %s has finished (%s)", run.Kind, run.Name, phase)}
 	}
 	return runState{alive: true}
+}
+
+// ReadRunObject returns the Workflow, Job or Pod of a run in the namespace of clients. It returns nil if the run has none, or
+// may not read it, as with a user's own service account.
+func ReadRunObject(ctx context.Context, clients *kube.Clients, run v1alpha1.RunReference) (*unstructured.Unstructured, error) {
+	resource, known := runResources[run.Kind]
+	if !known || run.Name == "" {
+		return nil, nil
+	}
+	groupVersion := schema.FromAPIVersionAndKind(run.APIVersion, run.Kind).GroupVersion()
+	object, err := clients.Dynamic.Resource(groupVersion.WithResource(resource)).Namespace(clients.Namespace).Get(ctx, run.Name, metav1.GetOptions{})
+	switch {
+	case apierrors.IsNotFound(err), apierrors.IsForbidden(err):
+		return nil, nil
+	case err != nil:
+		return nil, kube.WrapAPIError(err, "get", resource, clients.Namespace, run.Name)
+	}
+	return object, nil
 }
 
 // clusterOfRun returns the Kubernetes cluster that has a run's object; nil if it is unknown. If the lock spans

@@ -326,12 +326,12 @@ func acceptedCountFromHistory(n *v1alpha1.ValidatorNetwork, running int32) int32
 	return 0
 }
 
-// OperationsNewestFirst returns the last operation followed by the history, newest first.
+// OperationsNewestFirst returns the last operation followed by the runs of the history, newest first.
 func OperationsNewestFirst(n *v1alpha1.ValidatorNetwork) (ops []v1alpha1.Operation) {
 	if op := n.Status.LastOperation; op != nil {
 		ops = append(ops, *op)
 	}
-	return append(ops, n.Status.History...)
+	return slices.DeleteFunc(append(ops, n.Status.History...), func(op v1alpha1.Operation) bool { return op.Type == AddCandidate })
 }
 
 // LatestManifestSpecifies reports whether the most recently applied manifest specifies the given number of validators.

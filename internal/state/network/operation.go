@@ -48,7 +48,7 @@ func beginOperation(n *v1alpha1.ValidatorNetwork, op v1alpha1.Operation, canBeRe
 		// the lock's acquisition), or be a retry.
 		sameOperation := last.Token == op.Token || canBeRetry && last.Phase != v1alpha1.OperationSucceeded
 		if last.Run.UID == op.Run.UID && sameOperation {
-			op.StartedAt, op.Plan = last.StartedAt, last.Plan
+			op.StartedAt, op.Plan, op.Changed = last.StartedAt, last.Plan, last.Changed
 		} else {
 			// op is a new operation. If it restarts pods, and the last operation is an unfinished one of the same type,
 			// op takes over that operation's plan. Only that plan shows which validators were restarted, which key was

@@ -9,8 +9,17 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
+
+// ScaleDirection returns the operation that reaches the desired count.
+func ScaleDirection(n *v1alpha1.ValidatorNetwork, workloads *workload.NodeStates, desired int) operation.Name {
+	if NeedsScaleDown(n, workloads.Layout, workloads.SharedStatefulSet, desired) {
+		return operation.ScaleDown
+	}
+	return operation.ScaleUp
+}
 
 // NeedsScaleDown reports whether reaching the desired validator count requires a scale-down. layout maps the
 // validators' names to their indexes (ordinals). sharedSet is the StatefulSet of all validators, or nil if each

@@ -13,8 +13,19 @@ import (
 // misspelled name. Each of Rollcall's operations has a WorkflowTemplate of the same name, and package operation defines
 // its parameters.
 
-// backupTemplates are Rollcall's WorkflowTemplates that package operation does not define.
-var backupTemplates = []string{"backup-state", "restore-state"}
+// parametersOf returns the parameters of one of Rollcall's WorkflowTemplates, and nil for any other name.
+func parametersOf(template string) (names []string) {
+	all := operation.AllWithTemplates()
+	if i := slices.IndexFunc(all, func(op operation.Operation) bool { return string(op.Name) == template }); i >= 0 {
+		for _, p := range all[i].Parameters() {
+			names = append(names, p.Name)
+		}
+	}
+	for _, p := range operation.BackupParameters[template] {
+		names = append(names, p.Name)
+	}
+	return names
+}
 
 // maxQuotedName bounds a submitted name in an error.
 const maxQuotedName = 40
@@ -27,18 +38,10 @@ func (w *workflow) templateName() string {
 	if ref == nil || ref.ClusterScope || len(w.Spec.Templates) > 0 || len(w.Spec.Hooks) > 0 {
 		return ""
 	}
-	_, isOperation := operationOfTemplate(ref.Name)
-	if !isOperation && !slices.Contains(backupTemplates, ref.Name) {
+	if parametersOf(ref.Name) == nil {
 		return ""
 	}
 	return ref.Name
-}
-
-func operationOfTemplate(template string) (operation.Operation, bool) {
-	if template == operation.RepairName {
-		return operation.Repair(), true
-	}
-	return operation.Find(template)
 }
 
 // knownParameters returns the parameters of the Workflow's template. These are:
@@ -46,11 +49,7 @@ func operationOfTemplate(template string) (operation.Operation, bool) {
 //     the installed WorkflowTemplate is older or patched, and lacks some.
 //   - Any other parameter that the installed WorkflowTemplate declares and reads.
 func (w *workflow) knownParameters() (names []string) {
-	if op, found := operationOfTemplate(w.templateName()); found {
-		for _, p := range op.Parameters() {
-			names = append(names, p.Name)
-		}
-	}
+	names = parametersOf(w.templateName())
 	if w.Status.Stored == nil {
 		return names
 	}
@@ -63,29 +62,21 @@ func (w *workflow) knownParameters() (names []string) {
 }
 
 // unknownParameters returns the submitted parameters that the run must refuse. For a user's own workflow, it returns
-// only a misspelled request for a dry run, which would otherwise be ignored. dryRun is true if the run is a dry run
-// anyway.
+// only those that no template reads, and that are a request for a dry run or the parameter of a called template. dryRun
+// is true if the run is a dry run anyway.
 func (w *workflow) unknownParameters(dryRun bool) (names []string) {
 	known, isUserWorkflow := w.knownParameters(), w.templateName() == ""
 	for _, p := range w.Spec.Arguments.Parameters {
-		if slices.Contains(known, p.Name) || slices.Contains(w.referencedParameters, p.Name) || w.isFlagOfPluginCommand(p.Name) {
+		if slices.Contains(known, p.Name) || slices.Contains(w.referencedParameters, p.Name) {
 			continue
 		}
 		ignoredDryRun := !dryRun && p.isMisspelledDryRun()
-		if !isUserWorkflow || ignoredDryRun {
+		notPassed := slices.ContainsFunc(w.calls, func(c call) bool { return slices.Contains(parametersOf(c.workflowTemplate), p.Name) })
+		if !isUserWorkflow || ignoredDryRun || notPassed {
 			names = append(names, p.Name)
 		}
 	}
 	return names
-}
-
-// isFlagOfPluginCommand reports whether a parameter is a flag of the kubectl plugin's command for this template. One command
-// can serve several operations: for example, "scale" submits the flags of a scale-down also for a scale-up.
-func (w *workflow) isFlagOfPluginCommand(name string) bool {
-	op, found := operation.Find(w.templateName())
-	return found && slices.ContainsFunc(operation.All, func(other operation.Operation) bool {
-		return other.Command.Name == op.Command.Name && other.HasParameter(name)
-	})
 }
 
 func (p parameter) isMisspelledDryRun() bool {
@@ -98,6 +89,10 @@ func (p parameter) isMisspelledDryRun() bool {
 // unknownParametersError returns the error for unknown parameters.
 func (w *workflow) unknownParametersError(unknown []string) error {
 	template, known := w.templateName(), w.knownParameters()
+	if template == "" && slices.ContainsFunc(w.calls, func(c call) bool { return slices.Contains(parametersOf(c.workflowTemplate), unknown[0]) }) {
+		return fault.New(fault.Config, "the workflow's parameter %s does not reach Rollcall's template; this step has changed nothing", quote(unknown[0])).
+			WithAdvice("pass it in the arguments of the step, or remove it")
+	}
 	if template == "" {
 		return fault.New(fault.Config, "unknown parameter %s; this step has changed nothing", quote(unknown[0])).
 			Because("no template of the workflow reads it, and the nearest known parameter is %s", operation.ParamDryRun).

@@ -38,6 +38,8 @@ type workflow struct {
 
 	// referencedParameters are the names of the parameters that any part of the Workflow reads.
 	referencedParameters []string
+	// calls are the steps and tasks that refer to a WorkflowTemplate.
+	calls []call
 }
 
 type workflowSpec struct {
@@ -61,7 +63,8 @@ type parameter struct {
 // parameterReference matches workflow.parameters.NAME and workflow.parameters['NAME'] in JSON.
 var parameterReference = regexp.MustCompile(`workflow\.parameters(?:\.|\[(?:'|\\"))([-\w]+)`)
 
-// CheckParameters returns a fault.Config if the Workflow was submitted with a parameter that it ignores.
+// CheckParameters returns a fault.Config if the Workflow was submitted with a parameter that it ignores, or passes
+// an argument that Rollcall's template does not have.
 //
 // It reads the Workflow from the API server, because Argo's variables do not distinguish a submitted
 // parameter from one of the controller's workflowDefaults.
@@ -76,6 +79,9 @@ func CheckParameters(ctx context.Context, clients *kube.Clients, name string, dr
 		}
 		if err != nil {
 			return kube.WrapAPIError(err, "get", "workflows.argoproj.io", clients.Namespace, name)
+		}
+		if err := w.checkCalls(); err != nil {
+			return err
 		}
 		unknown := w.unknownParameters(dryRun)
 		if len(unknown) == 0 {
@@ -102,6 +108,7 @@ func readWorkflow(ctx context.Context, clients *kube.Clients, name string) (*wor
 	if err := json.Unmarshal(text, w); err != nil {
 		return nil, fmt.Errorf("decode the Workflow: %w", err)
 	}
+	w.calls = callsIn(object.Object)
 	for _, match := range parameterReference.FindAllSubmatch(text, -1) {
 		w.referencedParameters = append(w.referencedParameters, string(match[1]))
 	}

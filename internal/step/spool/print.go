@@ -2,57 +2,32 @@ package spool
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"os"
-	"slices"
 	"time"
 
-	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/step/filelock"
 	"github.com/rollcall-dev/rollcall/internal/step/steplog"
 )
 
 // This file runs in the container "main" of a workflow's pod. The other containers each run one step, and append their
-// logs to a file in a shared directory. This code prints that log. It also stores the "proof": one sentence that states
-// what the steps have verified, which the workflow shows as its result.
+// logs to a file in a shared directory. This code prints that log.
 
 // pollInterval is the interval between two reads of the log. It is short, because the pod ends only after the last
 // read.
 const pollInterval = 50 * time.Millisecond
 
-// VerificationStep is the step whose result becomes the pod's proof. In a pod without this step, the last step's result
-// is used.
-const VerificationStep = "verify-consensus"
-
-// Print prints the log as text until the steps have ended, and stores the proof if all have succeeded. steps must be in
+// Print prints the log as text until the steps have ended. steps must be in
 // execution order, and must not be empty. After ctx has ended, Print waits only for the steps that have started.
 func (d Dir) Print(ctx context.Context, out io.Writer, steps []string) error {
 	logReader, logWriter := io.Pipe()
 	go func() { _ = logWriter.CloseWithError(d.copyLog(ctx, logWriter, steps[len(steps)-1])) }()
 	const noTerminal = steplog.PlainTerminal(0)
 	printer := steplog.NewPrinter(steplog.NewProgress(out, out, noTerminal), remedy.Caller{})
-	failed := printer.Print(logReader, "")
-	if _, err := io.Copy(io.Discard, logReader); err != nil || failed { // a step that fails writes its error to the log
-		return err
-	}
-	var proof []byte
-	for _, step := range steps {
-		result, _ := os.ReadFile(d.path(stepPrefix + step)) // absent if the step has never started
-		if len(result) == 0 {
-			_, err := fmt.Fprint(out, fault.Report{
-				Summary: "step " + step + " ended without a result",
-				Cause:   "its container was probably killed, or could not start",
-				Next:    "run argo get for this workflow, which shows the container's state and any retry",
-			})
-			return err
-		}
-		if step == VerificationStep || !slices.Contains(steps, VerificationStep) {
-			proof = result
-		}
-	}
-	return os.WriteFile(d.path(proofFile), proof, 0o644)
+	printer.Print(logReader, "")
+	_, err := io.Copy(io.Discard, logReader)
+	return err
 }
 
 // copyLog copies the log to w until no step can add to it. That is the case once lastStep has started and no step is

@@ -29,10 +29,11 @@ func FromEnvironment() Dir { return Dir(os.Getenv(DirVariable)) }
 
 // The files in a Dir.
 const (
-	logFile     = "log"     // the text that has not been printed yet
-	runningFile = "running" // every step holds a shared lock on it until its process ends
-	proofFile   = "proof"   // the verified result, which becomes the workflow's output parameter
-	stepPrefix  = "step-"   // step-NAME exists once the step has started, and holds its result once it has succeeded
+	logFile       = "log"       // the text that has not been printed yet
+	runningFile   = "running"   // every step holds a shared lock on it until its process ends
+	operationFile = "operation" // the run's entry of the history
+	failureFile   = "failure"   // the error of the step that has failed
+	stepPrefix    = "step-"     // step-NAME exists once the step has started, and holds its result once it has succeeded
 )
 
 // maxUnread bounds the log in bytes, because the kubelet evicts a pod whose volume exceeds its size limit.

@@ -10,6 +10,9 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
 // start prints a new spool in the background. The function waits for the end, and returns the text.
@@ -31,6 +34,19 @@ func join(t *testing.T, d Dir, step string) (leave func()) {
 	return leave
 }
 
+// conclude returns the report, and the output parameters result, proof and report.
+func conclude(t *testing.T, d Dir, steps ...string) (report Report, outputs []string) {
+	t.Helper()
+	report, err := d.Conclude(steps)
+	require.NoError(t, err)
+	for _, name := range []string{resultOutput, proofOutput, ReportOutput} {
+		text, err := os.ReadFile(d.path(name))
+		require.NoError(t, err)
+		outputs = append(outputs, string(text))
+	}
+	return report, outputs
+}
+
 func TestStepsThatStartLateArePrintedAndProven(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -44,9 +60,12 @@ func TestStepsThatStartLateArePrintedAndProven(t *testing.T) {
 			leave()
 		}
 		require.Equal(t, "  plan             done\n  verify-consensus done\n  release-lock     done\n", printed())
-		proof, err := os.ReadFile(d.path(proofFile))
-		require.NoError(t, err)
-		require.Equal(t, "proof of verify-consensus\n", string(proof))
+		require.NoError(t, d.RecordOperation(v1alpha1.Operation{Type: "scale-up", Phase: v1alpha1.OperationSucceeded, Reason: "{{x}}", Plan: "{}"}, false))
+		report, outputs := conclude(t, d, steps...)
+		require.Nil(t, report.Error)
+		require.Equal(t, []string{"succeeded", "proof of verify-consensus\n"}, outputs[:2])
+		require.JSONEq(t, `{"type":"scale-up","phase":"Succeeded","reason":"{{x}}","validators":0,"token":0,"run":{"uid":""}}`, outputs[2])
+		require.NotContains(t, outputs[2], "{{")
 	})
 }
 
@@ -55,8 +74,13 @@ func TestAStepThatIsKilledAfterTheVerificationLeavesNoProof(t *testing.T) {
 	d, printed := start(t.Context(), t, VerificationStep, "save-state")
 	require.NoError(t, d.RecordSuccess(VerificationStep, "verified"))
 	join(t, d, "save-state")()
-	require.Contains(t, printed(), "error: step save-state ended without a result\n")
-	require.NoFileExists(t, d.path(proofFile))
+	require.Empty(t, printed())
+	require.NoError(t, d.RecordOperation(v1alpha1.Operation{Phase: v1alpha1.OperationSucceeded}, false))
+	report, outputs := conclude(t, d, VerificationStep, "save-state")
+	require.Equal(t, fault.Transient, report.Error.ExitCode, "Argo must retry")
+	require.Equal(t, v1alpha1.OperationFailed, report.Phase)
+	require.Contains(t, outputs[0], "step save-state ended without a result")
+	require.Equal(t, "none", outputs[1])
 }
 
 func TestAfterASignalOnlyTheStepsThatHaveStartedAreAwaited(t *testing.T) {

@@ -17,9 +17,7 @@ import (
 // containers: 9 steps, the container "main" and 2 containers of Argo.
 const maxSize = 1024
 
-// ellipsis ends a text that is cut. The WorkflowTemplates show Message.Text as the workflow's result, and look for this
-// marker. Message.Text normally ends with the advice for the user, which a cut removes. So if the marker is present,
-// they append the advice from Message.Next.
+// ellipsis ends a text that is cut.
 const ellipsis = " ..."
 
 // Message is how a step ended.

@@ -146,8 +146,9 @@ spec:
                         maxLength: 63
                         type: string
                       uid:
-                        description: UID of the Workflow, Job or Pod, or a random
-                          UID for a run without such an object.
+                        description: |-
+                          UID of the Workflow, Job or Pod, or a random UID for a run without such an object. For one step of a user's
+                          Workflow, a slash and an ID of that step follow.
                         maxLength: 128
                         minLength: 1
                         type: string
@@ -297,8 +298,9 @@ spec:
                           maxLength: 63
                           type: string
                         uid:
-                          description: UID of the Workflow, Job or Pod, or a random
-                            UID for a run without such an object.
+                          description: |-
+                            UID of the Workflow, Job or Pod, or a random UID for a run without such an object. For one step of a user's
+                            Workflow, a slash and an ID of that step follow.
                           maxLength: 128
                           minLength: 1
                           type: string

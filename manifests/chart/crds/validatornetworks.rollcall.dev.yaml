@@ -1195,6 +1195,20 @@ spec:
                 items:
                   description: Operation is one run of Rollcall on the network.
                   properties:
+                    bonded:
+                      description: Bonded is the number of bonded validators when
+                        the operation ended.
+                      format: int32
+                      type: integer
+                    changed:
+                      description: |-
+                        Changed are the first 100 nodes that the operation has staked, unstaked or restarted. Unless it has succeeded,
+                        these are the nodes of its plan.
+                      items:
+                        type: string
+                      maxItems: 100
+                      type: array
+                      x-kubernetes-list-type: atomic
                     failure:
                       description: Failure classifies the failure that Message describes.
                       properties:
@@ -1229,6 +1243,10 @@ spec:
                       description: FinishedAt is the time at which the operation ended.
                       format: date-time
                       type: string
+                    height:
+                      description: Height of the chain when the operation ended.
+                      format: int64
+                      type: integer
                     message:
                       description: Message is a one-line summary of the result.
                       maxLength: 1024
@@ -1250,6 +1268,10 @@ spec:
                         PodsRestored is true if the chain halted after the operation had stopped the pods of unstaked
                         validators, and the operation started those pods again. Reconcile then leaves them running.
                       type: boolean
+                    reason:
+                      description: Reason is why the user started the run.
+                      maxLength: 256
+                      type: string
                     retries:
                       description: Retries is the number of earlier attempts of the
                         same run.
@@ -1286,14 +1308,20 @@ spec:
                           maxLength: 63
                           type: string
                         uid:
-                          description: UID of the Workflow, Job or Pod, or a random
-                            UID for a run without such an object.
+                          description: |-
+                            UID of the Workflow, Job or Pod, or a random UID for a run without such an object. For one step of a user's
+                            Workflow, a slash and an ID of that step follow.
                           maxLength: 128
                           minLength: 1
                           type: string
                       required:
                       - uid
                       type: object
+                    signing:
+                      description: Signing is the number of validators that signed
+                        when the operation ended.
+                      format: int32
+                      type: integer
                     startedAt:
                       description: StartedAt is the time at which the operation started.
                       format: date-time
@@ -1337,6 +1365,20 @@ spec:
                 description: LastOperation is the operation in progress, or the most
                   recent operation.
                 properties:
+                  bonded:
+                    description: Bonded is the number of bonded validators when the
+                      operation ended.
+                    format: int32
+                    type: integer
+                  changed:
+                    description: |-
+                      Changed are the first 100 nodes that the operation has staked, unstaked or restarted. Unless it has succeeded,
+                      these are the nodes of its plan.
+                    items:
+                      type: string
+                    maxItems: 100
+                    type: array
+                    x-kubernetes-list-type: atomic
                   failure:
                     description: Failure classifies the failure that Message describes.
                     properties:
@@ -1370,6 +1412,10 @@ spec:
                     description: FinishedAt is the time at which the operation ended.
                     format: date-time
                     type: string
+                  height:
+                    description: Height of the chain when the operation ended.
+                    format: int64
+                    type: integer
                   message:
                     description: Message is a one-line summary of the result.
                     maxLength: 1024
@@ -1391,6 +1437,10 @@ spec:
                       PodsRestored is true if the chain halted after the operation had stopped the pods of unstaked
                       validators, and the operation started those pods again. Reconcile then leaves them running.
                     type: boolean
+                  reason:
+                    description: Reason is why the user started the run.
+                    maxLength: 256
+                    type: string
                   retries:
                     description: Retries is the number of earlier attempts of the
                       same run.
@@ -1427,14 +1477,20 @@ spec:
                         maxLength: 63
                         type: string
                       uid:
-                        description: UID of the Workflow, Job or Pod, or a random
-                          UID for a run without such an object.
+                        description: |-
+                          UID of the Workflow, Job or Pod, or a random UID for a run without such an object. For one step of a user's
+                          Workflow, a slash and an ID of that step follow.
                         maxLength: 128
                         minLength: 1
                         type: string
                     required:
                     - uid
                     type: object
+                  signing:
+                    description: Signing is the number of validators that signed when
+                      the operation ended.
+                    format: int32
+                    type: integer
                   startedAt:
                     description: StartedAt is the time at which the operation started.
                     format: date-time
@@ -1463,6 +1519,33 @@ spec:
                 - run
                 - token
                 - type
+                - validators
+                type: object
+              lastRequest:
+                description: LastRequest is the newest request for a validator count.
+                  A run with an older request is refused.
+                properties:
+                  by:
+                    description: By names the run, or the client that has edited the
+                      count.
+                    maxLength: 512
+                    type: string
+                  runUID:
+                    description: RunUID is empty for an edit.
+                    maxLength: 128
+                    type: string
+                  time:
+                    description: Time at which the run was submitted, or the count
+                      was edited.
+                    format: date-time
+                    type: string
+                  validators:
+                    description: Validators is the requested count.
+                    format: int32
+                    type: integer
+                required:
+                - by
+                - time
                 - validators
                 type: object
               lockHolder:

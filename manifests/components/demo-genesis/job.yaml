@@ -67,7 +67,7 @@ subjects:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: genesis-93df0d4f
+  name: genesis-670ca772
   labels: {app.kubernetes.io/part-of: rollcall, app.kubernetes.io/component: genesis}
 spec:
   # Retries for about ten minutes, which leaves time to fix a cause such as invalid chain-settings.

@@ -17,9 +17,18 @@ patches:
       kind: Deployment
       metadata: {name: all}
       spec: {template: {spec: {securityContext: {runAsUser: null, runAsGroup: null, fsGroup: null}}}}
-  - target: {group: argoproj.io, kind: WorkflowTemplate}
+  - target: {group: argoproj.io, kind: WorkflowTemplate, labelSelector: app.kubernetes.io/name=rollcall}
     patch: |
-      apiVersion: argoproj.io/v1alpha1
-      kind: WorkflowTemplate
-      metadata: {name: all}
-      spec: {securityContext: {runAsUser: null, runAsGroup: null, fsGroup: null}}
+      - {op: remove, path: /spec/templates/0/securityContext/runAsUser}
+      - {op: remove, path: /spec/templates/0/securityContext/runAsGroup}
+      - {op: remove, path: /spec/templates/0/securityContext/fsGroup}
+  - target: {group: argoproj.io, kind: WorkflowTemplate, name: upgrade|backup-state|restore-state}
+    patch: |
+      - {op: remove, path: /spec/templates/1/securityContext/runAsUser}
+      - {op: remove, path: /spec/templates/1/securityContext/runAsGroup}
+      - {op: remove, path: /spec/templates/1/securityContext/fsGroup}
+  - target: {group: argoproj.io, kind: WorkflowTemplate, name: upgrade}
+    patch: |
+      - {op: remove, path: /spec/templates/2/securityContext/runAsUser}
+      - {op: remove, path: /spec/templates/2/securityContext/runAsGroup}
+      - {op: remove, path: /spec/templates/2/securityContext/fsGroup}

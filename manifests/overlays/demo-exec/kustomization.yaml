@@ -16,34 +16,19 @@ patches:
     patch: |
       {$patch: delete, apiVersion: batch/v1, kind: Job, metadata: {name: genesis}}
   - path: network.yaml
-  - target: {kind: WorkflowTemplate, name: scale-up}
+  - target: {kind: WorkflowTemplate, name: scale|scale-up|scale-down|repair}
     patch: |
-      - {op: replace, path: /spec/templates/0/containerSet/containers/0/resources/limits/memory, value: 512Mi}
-      - {op: replace, path: /spec/templates/0/containerSet/containers/1/resources/limits/memory, value: 512Mi}
-      - {op: replace, path: /spec/templates/0/containerSet/containers/2/resources/limits/memory, value: 512Mi}
-      - {op: replace, path: /spec/templates/0/containerSet/containers/3/resources/limits/memory, value: 512Mi}
-      - {op: replace, path: /spec/templates/0/containerSet/containers/4/resources/limits/memory, value: 512Mi}
-      - {op: replace, path: /spec/templates/0/containerSet/containers/5/resources/limits/memory, value: 512Mi}
-      - {op: replace, path: /spec/templates/0/containerSet/containers/6/resources/limits/memory, value: 512Mi}
-      - {op: replace, path: /spec/templates/0/containerSet/containers/7/resources/limits/memory, value: 512Mi}
-      - {op: replace, path: /spec/templates/0/containerSet/containers/8/resources/limits/memory, value: 512Mi}
-      - {op: replace, path: /spec/templates/2/containerSet/containers/0/resources/limits/memory, value: 512Mi}
-  - target: {kind: WorkflowTemplate, name: scale-down}
+      - {op: replace, path: /spec/templates/0/sidecars/0/resources/limits/memory, value: 512Mi}
+  - target: {kind: WorkflowTemplate, name: scale-up|scale-down}
     patch: |
-      - {op: replace, path: /spec/templates/0/containerSet/containers/0/resources/limits/memory, value: 512Mi}
-      - {op: replace, path: /spec/templates/0/containerSet/containers/1/resources/limits/memory, value: 512Mi}
-      - {op: replace, path: /spec/templates/0/containerSet/containers/2/resources/limits/memory, value: 512Mi}
-      - {op: replace, path: /spec/templates/0/containerSet/containers/3/resources/limits/memory, value: 512Mi}
-      - {op: replace, path: /spec/templates/0/containerSet/containers/4/resources/limits/memory, value: 512Mi}
-      - {op: replace, path: /spec/templates/0/containerSet/containers/5/resources/limits/memory, value: 512Mi}
-      - {op: replace, path: /spec/templates/0/containerSet/containers/6/resources/limits/memory, value: 512Mi}
-      - {op: replace, path: /spec/templates/0/containerSet/containers/7/resources/limits/memory, value: 512Mi}
-      - {op: replace, path: /spec/templates/0/containerSet/containers/8/resources/limits/memory, value: 512Mi}
-      - {op: replace, path: /spec/templates/2/containerSet/containers/0/resources/limits/memory, value: 512Mi}
-  - target: {kind: WorkflowTemplate, name: repair}
-    patch: |
-      - {op: replace, path: /spec/templates/0/containerSet/containers/0/resources/limits/memory, value: 512Mi}
-      - {op: replace, path: /spec/templates/2/containerSet/containers/0/resources/limits/memory, value: 512Mi}
+      - {op: replace, path: /spec/templates/0/sidecars/1/resources/limits/memory, value: 512Mi}
+      - {op: replace, path: /spec/templates/0/sidecars/2/resources/limits/memory, value: 512Mi}
+      - {op: replace, path: /spec/templates/0/sidecars/3/resources/limits/memory, value: 512Mi}
+      - {op: replace, path: /spec/templates/0/sidecars/4/resources/limits/memory, value: 512Mi}
+      - {op: replace, path: /spec/templates/0/sidecars/5/resources/limits/memory, value: 512Mi}
+      - {op: replace, path: /spec/templates/0/sidecars/6/resources/limits/memory, value: 512Mi}
+      - {op: replace, path: /spec/templates/0/sidecars/7/resources/limits/memory, value: 512Mi}
+      - {op: replace, path: /spec/templates/0/sidecars/8/resources/limits/memory, value: 512Mi}
   - target: {kind: CronJob}
     patch: |
       - {op: replace, path: /spec/jobTemplate/spec/template/spec/containers/0/resources/limits/memory, value: 512Mi}

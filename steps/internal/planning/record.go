@@ -85,12 +85,17 @@ func RecordPlan(ctx context.Context, session *step.Session, runPlan *plan.Plan) 
 	if err != nil {
 		return fmt.Errorf("encode plan: %w", err)
 	}
+	var changedNodes []string
+	for _, change := range runPlan.Changes {
+		changedNodes = append(changedNodes, session.Layout.Name(change.Ordinal))
+	}
 	// The write carries the lock's fencing token, so it is rejected if a later holder of the lock has already written.
 	session.Network, err = session.Store.UpdateStatus(ctx, session.LockHold.Token(), func(vnet *v1alpha1.ValidatorNetwork) bool {
 		if rolling := runPlan.RollingRestart; rolling != nil && len(rolling.Revisions) > 0 {
 			network.AcceptRollout(vnet, rolling.Revisions, rolling.NoRollback)
 		}
-		return network.RecordPlan(vnet, session.Common.RunUID, string(encoded))
+		hasNewNodes := network.RecordChanged(vnet, session.Common.RunUID, changedNodes)
+		return network.RecordPlan(vnet, session.Common.RunUID, string(encoded)) || hasNewNodes
 	})
 	storesNoRollback := runPlan.RollingRestart != nil && runPlan.RollingRestart.NoRollback && len(runPlan.RollingRestart.Revisions) > 0
 	if err == nil && storesNoRollback && len(session.Network.Status.Rollouts) == 0 {

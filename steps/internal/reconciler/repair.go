@@ -118,7 +118,7 @@ func submitAndFollow(ctx context.Context, s *step.Session, runner runs.Runner, r
 	if err != nil {
 		return err
 	}
-	result = result.CorrectedByStatus(n, outcome.Report.Repair.Operation)
+	result = result.CorrectedByStatus(n, operation.Name(outcome.Report.Repair.Operation))
 	switch {
 	case result.Succeeded:
 		outcome.Ending, outcome.Message = Repaired, fmt.Sprintf("%s by %s", description, submitted)

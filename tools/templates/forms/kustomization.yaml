@@ -6,3 +6,5 @@ resources:
 [[- range .]]
   - [[.Name]].yaml
 [[- end]]
+configurations:
+  - images.yaml

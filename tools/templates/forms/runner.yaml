@@ -74,6 +74,8 @@ seccompProfile: {type: RuntimeDefault}
 [[- if eq . "Workflow"]]
 - {name: ROLLCALL_RUN_NAME, value: "{{workflow.name}}"}
 - {name: ROLLCALL_RUN_UID, value: "{{workflow.uid}}"}
+- {name: ROLLCALL_RUN_NODE, value: "{{node.name}}"}
+- {name: ROLLCALL_RUN_LABELS, value: "{{workflow.labels.json}}"}
 [[- else if eq . "Job"]]
 - name: ROLLCALL_RUN_NAME
   valueFrom: {fieldRef: {fieldPath: "metadata.labels['batch.kubernetes.io/job-name']"}}
@@ -150,62 +152,4 @@ spec:
   successfulJobsHistoryLimit: 20
   failedJobsHistoryLimit: 20
   concurrencyPolicy: Forbid
-[[end]]
-
-[[/* The argument is the name of the WorkflowTemplate. */]]
-[[define "workflowPod"]]
-# Disables log archiving. Otherwise a run would depend on Argo's artifact store and its Secret.
-# The first field overrides Argo's default repository, and the second the controller's workflowDefaults.
-artifactRepositoryRef: {configMap: rollcall-artifacts, key: none}
-archiveLogs: false
-ttlStrategy:
-  secondsAfterCompletion: 86400
-workflowMetadata:
-  labels:
-    app.kubernetes.io/part-of: rollcall
-    rollcall.dev/operation: [[.]]
-podMetadata:
-  labels:
-[[include "podLabels" . 4]]
-    rollcall.dev/operation: [[.]]
-  annotations:
-[[include "noMesh" . 4]]
-securityContext:
-[[include "podSecurity" true 2]]
-# Argo's init and wait containers must pass Pod Security "restricted" and a memory quota,
-# regardless of the controller's configuration.
-podSpecPatch: |
-  enableServiceLinks: false
-  automountServiceAccountToken: true
-  terminationGracePeriodSeconds: 30
-  initContainers:
-    - name: init
-      securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
-      resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
-  containers:
-    - name: wait
-      securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
-      resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
-[[end]]
-
-[[/* Later containers of the same file use the anchors. */]]
-[[define "workflowContainer"]]
-envFrom: &settings
-[[include "settings" . 2]]
-securityContext: &restricted
-[[include "containerSecurity" . 2]]
-resources: &resources
-[[include "resources" false 2]]
-[[end]]
-
-[[define "workflowRetry"]]
-# A pod is retried after an eviction, the loss of its node or a transient error. A step's own
-# failure (exit codes 1 to 8), an out-of-memory kill and a deadline are final.
-# Argo's executor exits with 2 if a signal arrives just after its step has ended. The step's report
-# decides then. That of a skipped step shows whether it follows a final failure.
-retryPolicy: Always
-expression: >-
-  lastRetry.status == 'Error' ||
-  !(lastRetry.message matches '^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)') ||
-  (lastRetry.message matches '^[^{]*exit code 2[)]: [{].exitCode.:(0|75),' && !(lastRetry.message matches 'skipped: [a-z-]+ did not succeed'))
 [[end]]

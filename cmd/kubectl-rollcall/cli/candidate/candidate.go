@@ -9,6 +9,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -132,14 +133,36 @@ func (p *Plan) Apply(ctx context.Context, lockWait time.Duration) (applied *Plan
 			return fault.New(fault.Transient, "the network has changed since the plan; nothing was changed").WithAdvice("%s", remedy.RunCommandAgain)
 		}
 		applied.LockToken = p.session.LockHold.Token()
+		started := p.session.Now()
 		for _, effect := range applied.effects {
-			if err := effect(ctx); err != nil {
-				return err
+			if err = effect(ctx); err != nil {
+				break
 			}
 		}
-		return nil
+		applied.record(ctx, started, err)
+		return err
 	})
 	return applied, err
+}
+
+// record adds the applied plan to the network's history.
+func (p *Plan) record(ctx context.Context, started time.Time, failure error) {
+	s := p.session
+	if len(p.effects) == 0 {
+		return
+	}
+	op := s.OperationRecord(network.TargetCount(s.Network, network.CountInputs{}), p.LockToken)
+	op.StartedAt, op.FinishedAt = new(metav1.NewTime(started)), new(metav1.NewTime(s.Now()))
+	op.Phase, op.Message, op.Changed = v1alpha1.OperationSucceeded, strings.Join(p.Changes, "; "), p.request.Names
+	if failure != nil {
+		op.Phase, op.Message = v1alpha1.OperationFailed, step.ErrorLine(failure)
+	}
+	if _, err := s.Store.UpdateStatus(ctx, p.LockToken, func(n *v1alpha1.ValidatorNetwork) bool {
+		network.AddToHistory(n, op)
+		return true
+	}); err != nil {
+		s.Log.Warn("cannot add the change to the history", "error", err)
+	}
 }
 
 // managingTool names the tool, such as Helm or Flux, that manages an object and would revert an edit. It returns "" if there is none.

@@ -63,8 +63,8 @@ func (e *examination) checkArgo(ctx context.Context, templatesByImage imageUsers
 			}
 		}
 		for _, template := range workflowTemplate.Spec.Templates {
-			if template.ContainerSet != nil {
-				templatesByImage.add("WorkflowTemplate "+name, template.ContainerSet.GetContainers())
+			if template.Container != nil {
+				templatesByImage.add("WorkflowTemplate "+name, containersOf(template))
 			}
 		}
 	}

@@ -3,6 +3,7 @@ package doctor
 import (
 	"context"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -19,6 +20,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/restorejob"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
+	"github.com/rollcall-dev/rollcall/internal/runs"
 )
 
 // plannedPod is a pod that Rollcall would create. doctor submits it as a dry run, to see whether the API server would admit it.
@@ -41,31 +43,26 @@ func (p plannedPod) equivalenceKey() string {
 // workflowPods approximates the pods that Argo builds from a WorkflowTemplate. The images of Argo's own containers and of a future upgrade
 // are not known here, so the pods use Rollcall's image in their place.
 func workflowPods(workflowTemplate *wfv1.WorkflowTemplate) (plannedPods []plannedPod, err error) {
-	var patch corev1.PodSpec
-	if err := yaml.Unmarshal([]byte(workflowTemplate.Spec.PodSpecPatch), &patch); err != nil {
-		return nil, err
-	}
 	image := ""
 	for _, template := range workflowTemplate.Spec.Templates {
-		if template.ContainerSet == nil {
+		if template.Container == nil {
 			continue
 		}
-		pod := corev1.PodTemplateSpec{Spec: *patch.DeepCopy()}
-		if podMetadata := workflowTemplate.Spec.PodMetadata; podMetadata != nil {
-			pod.Labels, pod.Annotations = podMetadata.Labels, podMetadata.Annotations
-		}
+		pod := corev1.PodTemplateSpec{}
+		pod.Labels, pod.Annotations = template.Metadata.Labels, template.Metadata.Annotations
 		spec := &pod.Spec
+		if err := yaml.Unmarshal([]byte(argoTag.ReplaceAllString(template.PodSpecPatch, "null")), spec); err != nil {
+			return nil, err
+		}
 		spec.RestartPolicy = corev1.RestartPolicyNever
-		spec.ServiceAccountName, spec.SecurityContext = workflowTemplate.Spec.ServiceAccountName, workflowTemplate.Spec.SecurityContext
+		spec.ServiceAccountName, spec.SecurityContext = template.ServiceAccountName, template.SecurityContext
 		spec.NodeSelector, spec.Tolerations = template.NodeSelector, template.Tolerations
 		spec.PriorityClassName = template.PriorityClassName
 		spec.Volumes = slices.Concat(workflowTemplate.Spec.Volumes, template.Volumes)
-		if template.ServiceAccountName != "" { // the pod that tests an upgrade's image; omit its affinity, which has unresolved parameters
-			spec.ServiceAccountName = template.ServiceAccountName
-		} else {
+		if template.Name != runs.TryImageTemplate { // its affinity has unresolved parameters
 			spec.Affinity = template.Affinity
 		}
-		for _, c := range template.ContainerSet.GetContainers() {
+		for _, c := range containersOf(template) {
 			if !strings.Contains(c.Image, "{{") {
 				image = c.Image
 			}
@@ -79,6 +76,20 @@ func workflowPods(workflowTemplate *wfv1.WorkflowTemplate) (plannedPods []planne
 		plannedPods = append(plannedPods, plannedPod{"WorkflowTemplate " + workflowTemplate.Name, pod})
 	}
 	return plannedPods, nil
+}
+
+// argoTag matches an expression that Argo evaluates, up to the end of its line.
+var argoTag = regexp.MustCompile(`\{\{=.*`)
+
+// containersOf returns the containers that a template defines.
+func containersOf(template wfv1.Template) []corev1.Container {
+	main := *template.Container
+	main.Name = "main"
+	containers := []corev1.Container{main}
+	for _, sidecar := range template.Sidecars {
+		containers = append(containers, sidecar.Container)
+	}
+	return containers
 }
 
 // helperPods returns the extra pods that operations would create for the first validator: a pod that pulls an image in advance, and the pod of

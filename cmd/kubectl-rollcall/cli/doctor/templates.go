@@ -41,7 +41,7 @@ func (e *examination) checkTemplates(ctx context.Context) {
 		return
 	}
 	names := []string{"verify"}
-	for _, op := range operation.All {
+	for _, op := range operation.Submittable() {
 		names = append(names, string(op.Name))
 	}
 	missing := slices.DeleteFunc(slices.Clone(names), func(name string) bool {

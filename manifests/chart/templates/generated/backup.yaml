@@ -168,248 +168,146 @@ spec:
     configMap: rollcall-artifacts
     key: none
   entrypoint: backup-state
-  onExit: end
-  podMetadata:
-    annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","sidecar.istio.io/inject":"false"}`) .Values.podAnnotations) }}
-    labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall","rollcall.dev/operation":"backup-state"}`)) }}
-  podSpecPatch: |
-    enableServiceLinks: false
-    automountServiceAccountToken: true
-    terminationGracePeriodSeconds: 30
-    initContainers:
-      - name: init
-        securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
-        resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
-    containers:
-      - name: wait
-        securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
-        resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
-  securityContext: {{ include "rollcall.podSecurity" (list . (fromYaml `{"fsGroup":65532,"runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}`)) }}
-  serviceAccountName: rollcall
   templates:
-  - annotations:
-      workflows.argoproj.io/description: Writes to a ConfigMap, or to the claim's volume.
-    name: backup-state
-    steps:
-    - - name: to-configmap
-        template: to-configmap
-        when: '{{"{{"}}=workflow.parameters.claim == ''''}}'
-      - name: to-volume
-        template: to-volume
-        when: '{{"{{"}}=workflow.parameters.claim != ''''}}'
-  - annotations:
+  - activeDeadlineSeconds: 600
+    annotations:
       workflows.argoproj.io/description: Writes the document to a ConfigMap.
-    containerSet:
-      containers:
-      - command:
-        - backup-state
-        env:
-        - name: ROLLCALL_NETWORK
-          value: '{{"{{"}}workflow.parameters.network}}'
-        - name: ROLLCALL_BACKUP_TO
-          value: '{{"{{"}}workflow.parameters.to}}'
-        - name: ROLLCALL_BACKUP_RECIPIENTS
-          value: '{{"{{"}}workflow.parameters.recipients}}'
-        - name: ROLLCALL_RUN_KIND
-          value: Workflow
-        - name: ROLLCALL_RUN_NAME
-          value: '{{"{{"}}workflow.name}}'
-        - name: ROLLCALL_RUN_UID
-          value: '{{"{{"}}workflow.uid}}'
-        - name: ROLLCALL_POD
-          valueFrom:
-            fieldRef:
-              fieldPath: metadata.name
-        - name: ROLLCALL_HOST
-          valueFrom:
-            fieldRef:
-              fieldPath: spec.nodeName
-        - name: ROLLCALL_CLUSTER
-          valueFrom:
-            configMapKeyRef:
-              key: name
-              name: rollcall-cluster
-              optional: true
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: backup-state
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
-      - args:
-        - backup-state
-        command:
-        - rollcall
-        - print-log
-        env:
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: main
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
+    container:
+      args:
+      - backup-state
+      command:
+      - rollcall
+      - print-log
+      env:
+      - name: ROLLCALL_SPOOL
+        value: /spool
+      image: {{ include "rollcall.image" . | toJson }}
+      resources: {{ .Values.resources | toJson }}
+      securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
       volumeMounts:
-      - mountPath: /etc/rollcall/clusters
-        name: clusters
-        readOnly: true
-      - mountPath: /etc/rollcall/ca
-        name: ca
-        readOnly: true
       - mountPath: /spool
         name: spool
+      {{- with .Values.image.pullPolicy }}
+      imagePullPolicy: {{ toJson . }}
+      {{- end }}
+    inputs:
+      parameters:
+      - default: configmap/rollcall-backup
+        name: to
+      - default: ""
+        name: claim
+      - default: ""
+        name: recipients
+      - default: ""
+        name: network
+    metadata:
+      annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","sidecar.istio.io/inject":"false"}`) .Values.podAnnotations) }}
+      labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall","rollcall.dev/operation":"backup-state"}`)) }}
     name: to-configmap
     outputs:
       parameters:
       - globalName: result
         name: result
-        value: ""
+        valueFrom:
+          default: the pod ended without a result
+          path: /spool/result
       - globalName: proof
         name: proof
         valueFrom:
           default: none
           path: /spool/proof
+      - globalName: report
+        name: report
+        valueFrom:
+          default: '{"phase":"Failed","message":"the pod ended without a result"}'
+          path: /spool/report
+    podSpecPatch: |
+      enableServiceLinks: false
+      automountServiceAccountToken: true
+      terminationGracePeriodSeconds: 30
+      initContainers:
+        - name: init
+          securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+          resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
+      containers:
+        - name: wait
+          securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+          resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
     retryStrategy:
       backoff:
-        duration: 5s
-        factor: 2
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
+        duration: 2s
+        factor: 7
+      expression: '!(lastRetry.message matches ''^main: Error [(]exit code [1-8][)]: '')'
       limit: "2"
       retryPolicy: Always
-    volumes:
-    - name: clusters
-      secret:
-        optional: true
-        secretName: rollcall-clusters
-    - configMap:
-        name: rollcall-ca
-        optional: true
-      name: ca
-    - emptyDir:
-        medium: Memory
-        sizeLimit: 1Mi
-      name: spool
-    {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
-  - annotations:
-      workflows.argoproj.io/description: Writes the document to a file on the claim's volume.
-    containerSet:
-      containers:
-      - command:
-        - backup-state
-        env:
-        - name: ROLLCALL_NETWORK
-          value: '{{"{{"}}workflow.parameters.network}}'
-        - name: ROLLCALL_BACKUP_TO
-          value: '{{"{{"}}workflow.parameters.to}}'
-        - name: ROLLCALL_BACKUP_RECIPIENTS
-          value: '{{"{{"}}workflow.parameters.recipients}}'
-        - name: ROLLCALL_RUN_KIND
-          value: Workflow
-        - name: ROLLCALL_RUN_NAME
-          value: '{{"{{"}}workflow.name}}'
-        - name: ROLLCALL_RUN_UID
-          value: '{{"{{"}}workflow.uid}}'
-        - name: ROLLCALL_POD
-          valueFrom:
-            fieldRef:
-              fieldPath: metadata.name
-        - name: ROLLCALL_HOST
-          valueFrom:
-            fieldRef:
-              fieldPath: spec.nodeName
-        - name: ROLLCALL_CLUSTER
-          valueFrom:
-            configMapKeyRef:
-              key: name
-              name: rollcall-cluster
-              optional: true
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
+    securityContext: {{ include "rollcall.podSecurity" (list . (fromYaml `{"fsGroup":65532,"runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}`)) }}
+    serviceAccountName: rollcall
+    sidecars:
+    - command:
+      - backup-state
+      env:
+      - name: ROLLCALL_NETWORK
+        value: '{{"{{"}}inputs.parameters.network}}'
+      - name: ROLLCALL_BACKUP_TO
+        value: '{{"{{"}}inputs.parameters.to}}'
+      - name: ROLLCALL_BACKUP_RECIPIENTS
+        value: '{{"{{"}}inputs.parameters.recipients}}'
+      - name: ROLLCALL_RUN_KIND
+        value: Workflow
+      - name: ROLLCALL_RUN_NAME
+        value: '{{"{{"}}workflow.name}}'
+      - name: ROLLCALL_RUN_UID
+        value: '{{"{{"}}workflow.uid}}'
+      - name: ROLLCALL_RUN_NODE
+        value: '{{"{{"}}node.name}}'
+      - name: ROLLCALL_RUN_LABELS
+        value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_POD
+        valueFrom:
+          fieldRef:
+            fieldPath: metadata.name
+      - name: ROLLCALL_HOST
+        valueFrom:
+          fieldRef:
+            fieldPath: spec.nodeName
+      - name: ROLLCALL_CLUSTER
+        valueFrom:
+          configMapKeyRef:
+            key: name
+            name: rollcall-cluster
             optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: backup-state
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
-      - args:
-        - backup-state
-        command:
-        - rollcall
-        - print-log
-        env:
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: main
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
+      - name: ROLLCALL_SPOOL
+        value: /spool
+      - name: ROLLCALL_OUT
+        value: /spool/out
+      envFrom:
+      - configMapRef:
+          name: rollcall-settings
+          optional: true
+      - secretRef:
+          name: rollcall-settings
+          optional: true
+      image: {{ include "rollcall.image" . | toJson }}
+      name: backup-state
+      resources: {{ .Values.resources | toJson }}
+      securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
       volumeMounts:
+      - mountPath: /spool
+        name: spool
       - mountPath: /etc/rollcall/clusters
         name: clusters
         readOnly: true
       - mountPath: /etc/rollcall/ca
         name: ca
         readOnly: true
-      - mountPath: /spool
-        name: spool
-      - mountPath: /backup
-        name: backup
-    name: to-volume
-    outputs:
-      parameters:
-      - globalName: result
-        name: result
-        value: ""
-      - globalName: proof
-        name: proof
-        valueFrom:
-          default: none
-          path: /spool/proof
-    retryStrategy:
-      backoff:
-        duration: 5s
-        factor: 2
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
-      limit: "2"
-      retryPolicy: Always
+      {{- with .Values.image.pullPolicy }}
+      imagePullPolicy: {{ toJson . }}
+      {{- end }}
     volumes:
+    - emptyDir:
+        medium: Memory
+        sizeLimit: 2Mi
+      name: spool
     - name: clusters
       secret:
         optional: true
@@ -418,36 +316,200 @@ spec:
         name: rollcall-ca
         optional: true
       name: ca
-    - emptyDir:
-        medium: Memory
-        sizeLimit: 1Mi
-      name: spool
-    - name: backup
-      persistentVolumeClaim:
-        claimName: '{{"{{"}}workflow.parameters.claim}}'
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
-  - annotations:
-      workflows.argoproj.io/description: Reports the result.
-    name: end
+  - activeDeadlineSeconds: 600
+    annotations:
+      workflows.argoproj.io/description: Writes the document to a file on the claim's volume.
+    container:
+      args:
+      - backup-state
+      command:
+      - rollcall
+      - print-log
+      env:
+      - name: ROLLCALL_SPOOL
+        value: /spool
+      image: {{ include "rollcall.image" . | toJson }}
+      resources: {{ .Values.resources | toJson }}
+      securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
+      volumeMounts:
+      - mountPath: /spool
+        name: spool
+      {{- with .Values.image.pullPolicy }}
+      imagePullPolicy: {{ toJson . }}
+      {{- end }}
+    inputs:
+      parameters:
+      - default: configmap/rollcall-backup
+        name: to
+      - default: ""
+        name: claim
+      - default: ""
+        name: recipients
+      - default: ""
+        name: network
+    metadata:
+      annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","sidecar.istio.io/inject":"false"}`) .Values.podAnnotations) }}
+      labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall","rollcall.dev/operation":"backup-state"}`)) }}
+    name: to-volume
     outputs:
       parameters:
       - globalName: result
         name: result
         valueFrom:
-          default: see the messages of the steps
-          expression: |
-            let decoded = fromJSON(fromBase64('{{"{{"}}=toBase64(workflow.failures)}}'));
-            let nodes = (type(decoded) == 'string' ? fromJSON(decoded) : decoded) ?? [];
-            let failed = sortBy(filter(nodes, .templateName != 'release-lock'), string(.finishedAt));
-            let cause = findLast(failed, .message matches '^[^{]*exit code [1-8][)]: [{]') ?? findLast(failed, .displayName matches '[(][0-9]+[)]$');
-            '{{"{{"}}=workflow.status}}' == 'Succeeded' ? 'succeeded' :
-            !(cause.message matches '^[^{]*[)]: [{]"exitCode":[1-9]') ? cause.message :
-            (let report = fromJSON(cause.message[indexOf(cause.message, '{'):]);
-            report.message endsWith ' ...' && report.next != nil ? report.message + '; ' + report.next : report.message)
+          default: the pod ended without a result
+          path: /spool/result
+      - globalName: proof
+        name: proof
+        valueFrom:
+          default: none
+          path: /spool/proof
+      - globalName: report
+        name: report
+        valueFrom:
+          default: '{"phase":"Failed","message":"the pod ended without a result"}'
+          path: /spool/report
+    podSpecPatch: |
+      enableServiceLinks: false
+      automountServiceAccountToken: true
+      terminationGracePeriodSeconds: 30
+      initContainers:
+        - name: init
+          securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+          resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
+      containers:
+        - name: wait
+          securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+          resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
+    retryStrategy:
+      backoff:
+        duration: 2s
+        factor: 7
+      expression: '!(lastRetry.message matches ''^main: Error [(]exit code [1-8][)]: '')'
+      limit: "2"
+      retryPolicy: Always
+    securityContext: {{ include "rollcall.podSecurity" (list . (fromYaml `{"fsGroup":65532,"runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}`)) }}
+    serviceAccountName: rollcall
+    sidecars:
+    - command:
+      - backup-state
+      env:
+      - name: ROLLCALL_NETWORK
+        value: '{{"{{"}}inputs.parameters.network}}'
+      - name: ROLLCALL_BACKUP_TO
+        value: '{{"{{"}}inputs.parameters.to}}'
+      - name: ROLLCALL_BACKUP_RECIPIENTS
+        value: '{{"{{"}}inputs.parameters.recipients}}'
+      - name: ROLLCALL_RUN_KIND
+        value: Workflow
+      - name: ROLLCALL_RUN_NAME
+        value: '{{"{{"}}workflow.name}}'
+      - name: ROLLCALL_RUN_UID
+        value: '{{"{{"}}workflow.uid}}'
+      - name: ROLLCALL_RUN_NODE
+        value: '{{"{{"}}node.name}}'
+      - name: ROLLCALL_RUN_LABELS
+        value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_POD
+        valueFrom:
+          fieldRef:
+            fieldPath: metadata.name
+      - name: ROLLCALL_HOST
+        valueFrom:
+          fieldRef:
+            fieldPath: spec.nodeName
+      - name: ROLLCALL_CLUSTER
+        valueFrom:
+          configMapKeyRef:
+            key: name
+            name: rollcall-cluster
+            optional: true
+      - name: ROLLCALL_SPOOL
+        value: /spool
+      - name: ROLLCALL_OUT
+        value: /spool/out
+      envFrom:
+      - configMapRef:
+          name: rollcall-settings
+          optional: true
+      - secretRef:
+          name: rollcall-settings
+          optional: true
+      image: {{ include "rollcall.image" . | toJson }}
+      name: backup-state
+      resources: {{ .Values.resources | toJson }}
+      securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
+      volumeMounts:
+      - mountPath: /spool
+        name: spool
+      - mountPath: /backup
+        name: backup
+      - mountPath: /etc/rollcall/clusters
+        name: clusters
+        readOnly: true
+      - mountPath: /etc/rollcall/ca
+        name: ca
+        readOnly: true
+      {{- with .Values.image.pullPolicy }}
+      imagePullPolicy: {{ toJson . }}
+      {{- end }}
+    volumes:
+    - emptyDir:
+        medium: Memory
+        sizeLimit: 2Mi
+      name: spool
+    - name: backup
+      persistentVolumeClaim:
+        claimName: '{{"{{"}}inputs.parameters.claim}}'
+    - name: clusters
+      secret:
+        optional: true
+        secretName: rollcall-clusters
+    - configMap:
+        name: rollcall-ca
+        optional: true
+      name: ca
+    {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
+  - annotations:
+      workflows.argoproj.io/description: Uses a ConfigMap, or the claim's volume.
+    inputs:
+      parameters:
+      - default: configmap/rollcall-backup
+        name: to
+      - default: ""
+        name: claim
+      - default: ""
+        name: recipients
+      - default: ""
+        name: network
+    name: backup-state
     steps:
-    - - name: no-cleanup
-        template: end
-        when: "false"
+    - - arguments:
+          parameters:
+          - name: to
+            value: '{{"{{"}}inputs.parameters.to}}'
+          - name: claim
+            value: '{{"{{"}}inputs.parameters.claim}}'
+          - name: recipients
+            value: '{{"{{"}}inputs.parameters.recipients}}'
+          - name: network
+            value: '{{"{{"}}inputs.parameters.network}}'
+        name: run
+        template: to-configmap
+        when: '{{"{{"}}=inputs.parameters.claim == ''''}}'
+      - arguments:
+          parameters:
+          - name: to
+            value: '{{"{{"}}inputs.parameters.to}}'
+          - name: claim
+            value: '{{"{{"}}inputs.parameters.claim}}'
+          - name: recipients
+            value: '{{"{{"}}inputs.parameters.recipients}}'
+          - name: network
+            value: '{{"{{"}}inputs.parameters.network}}'
+        name: run-with-claim
+        template: to-volume
+        when: '{{"{{"}}=inputs.parameters.claim != ''''}}'
   ttlStrategy:
     secondsAfterCompletion: 86400
   workflowMetadata:
@@ -506,238 +568,140 @@ spec:
     configMap: rollcall-artifacts
     key: none
   entrypoint: restore-state
-  onExit: end
-  podMetadata:
-    annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","sidecar.istio.io/inject":"false"}`) .Values.podAnnotations) }}
-    labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall","rollcall.dev/operation":"restore-state"}`)) }}
-  podSpecPatch: |
-    enableServiceLinks: false
-    automountServiceAccountToken: true
-    terminationGracePeriodSeconds: 30
-    initContainers:
-      - name: init
-        securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
-        resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
-    containers:
-      - name: wait
-        securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
-        resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
-  securityContext: {{ include "rollcall.podSecurity" (list . (fromYaml `{"fsGroup":65532,"runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}`)) }}
-  serviceAccountName: rollcall-restore
   templates:
-  - annotations:
-      workflows.argoproj.io/description: Reads from a ConfigMap, or from the claim's volume.
-    name: restore-state
-    steps:
-    - - name: from-configmap
-        template: from-configmap
-        when: '{{"{{"}}=workflow.parameters.claim == ''''}}'
-      - name: from-volume
-        template: from-volume
-        when: '{{"{{"}}=workflow.parameters.claim != ''''}}'
-  - annotations:
+  - activeDeadlineSeconds: 86400
+    annotations:
       workflows.argoproj.io/description: Restores the document in a ConfigMap.
-    containerSet:
-      containers:
-      - command:
-        - restore-state
-        env:
-        - name: ROLLCALL_BACKUP_FROM
-          value: '{{"{{"}}workflow.parameters.from}}'
-        - name: ROLLCALL_IDENTITY_FILE
-          value: '{{"{{"}}=workflow.parameters.keys == ''true'' ? ''/identity/key.txt'' : ''''}}'
-        - name: ROLLCALL_DRY_RUN
-          value: '{{"{{"}}workflow.parameters.dryRun}}'
-        - name: ROLLCALL_LOCK_WAIT
-          value: '{{"{{"}}workflow.parameters.lockWait}}'
-        - name: ROLLCALL_USER
-          value: '{{"{{"}}workflow.parameters.user}}'
-        - name: ROLLCALL_RUN_KIND
-          value: Workflow
-        - name: ROLLCALL_RUN_NAME
-          value: '{{"{{"}}workflow.name}}'
-        - name: ROLLCALL_RUN_UID
-          value: '{{"{{"}}workflow.uid}}'
-        - name: ROLLCALL_RUN_LABELS
-          value: '{{"{{"}}workflow.labels.json}}'
-        - name: ROLLCALL_POD
-          valueFrom:
-            fieldRef:
-              fieldPath: metadata.name
-        - name: ROLLCALL_HOST
-          valueFrom:
-            fieldRef:
-              fieldPath: spec.nodeName
-        - name: ROLLCALL_CLUSTER
-          valueFrom:
-            configMapKeyRef:
-              key: name
-              name: rollcall-cluster
-              optional: true
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: restore-state
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
-      - args:
-        - restore-state
-        command:
-        - rollcall
-        - print-log
-        env:
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: main
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
+    container:
+      args:
+      - restore-state
+      command:
+      - rollcall
+      - print-log
+      env:
+      - name: ROLLCALL_SPOOL
+        value: /spool
+      image: {{ include "rollcall.image" . | toJson }}
+      resources: {{ .Values.resources | toJson }}
+      securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
       volumeMounts:
-      - mountPath: /identity
-        name: identity
-        readOnly: true
-      - mountPath: /etc/rollcall/clusters
-        name: clusters
-        readOnly: true
-      - mountPath: /etc/rollcall/ca
-        name: ca
-        readOnly: true
       - mountPath: /spool
         name: spool
+      {{- with .Values.image.pullPolicy }}
+      imagePullPolicy: {{ toJson . }}
+      {{- end }}
+    inputs:
+      parameters:
+      - default: configmap/rollcall-backup
+        name: from
+      - default: ""
+        name: claim
+      - default: "false"
+        name: keys
+      - default: "false"
+        name: dryRun
+      - default: 0s
+        name: lockWait
+      - default: ""
+        name: user
+    metadata:
+      annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","sidecar.istio.io/inject":"false"}`) .Values.podAnnotations) }}
+      labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall","rollcall.dev/operation":"restore-state"}`)) }}
     name: from-configmap
     outputs:
       parameters:
       - globalName: result
         name: result
-        value: ""
+        valueFrom:
+          default: the pod ended without a result
+          path: /spool/result
       - globalName: proof
         name: proof
         valueFrom:
           default: none
           path: /spool/proof
+      - globalName: report
+        name: report
+        valueFrom:
+          default: '{"phase":"Failed","message":"the pod ended without a result"}'
+          path: /spool/report
+    podSpecPatch: |
+      enableServiceLinks: false
+      automountServiceAccountToken: true
+      terminationGracePeriodSeconds: 30
+      initContainers:
+        - name: init
+          securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+          resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
+      containers:
+        - name: wait
+          securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+          resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
     retryStrategy:
       backoff:
-        duration: 5s
-        factor: 2
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
+        duration: 2s
+        factor: 7
+      expression: '!(lastRetry.message matches ''^main: Error [(]exit code [1-8][)]: '')'
       limit: "2"
       retryPolicy: Always
-    volumes:
-    - name: identity
-      secret:
-        optional: true
-        secretName: rollcall-restore-identity
-    - name: clusters
-      secret:
-        optional: true
-        secretName: rollcall-clusters
-    - configMap:
-        name: rollcall-ca
-        optional: true
-      name: ca
-    - emptyDir:
-        medium: Memory
-        sizeLimit: 1Mi
-      name: spool
-    {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
-  - annotations:
-      workflows.argoproj.io/description: Restores the document on the claim's volume.
-    containerSet:
-      containers:
-      - command:
-        - restore-state
-        env:
-        - name: ROLLCALL_BACKUP_FROM
-          value: '{{"{{"}}workflow.parameters.from}}'
-        - name: ROLLCALL_IDENTITY_FILE
-          value: '{{"{{"}}=workflow.parameters.keys == ''true'' ? ''/identity/key.txt'' : ''''}}'
-        - name: ROLLCALL_DRY_RUN
-          value: '{{"{{"}}workflow.parameters.dryRun}}'
-        - name: ROLLCALL_LOCK_WAIT
-          value: '{{"{{"}}workflow.parameters.lockWait}}'
-        - name: ROLLCALL_USER
-          value: '{{"{{"}}workflow.parameters.user}}'
-        - name: ROLLCALL_RUN_KIND
-          value: Workflow
-        - name: ROLLCALL_RUN_NAME
-          value: '{{"{{"}}workflow.name}}'
-        - name: ROLLCALL_RUN_UID
-          value: '{{"{{"}}workflow.uid}}'
-        - name: ROLLCALL_RUN_LABELS
-          value: '{{"{{"}}workflow.labels.json}}'
-        - name: ROLLCALL_POD
-          valueFrom:
-            fieldRef:
-              fieldPath: metadata.name
-        - name: ROLLCALL_HOST
-          valueFrom:
-            fieldRef:
-              fieldPath: spec.nodeName
-        - name: ROLLCALL_CLUSTER
-          valueFrom:
-            configMapKeyRef:
-              key: name
-              name: rollcall-cluster
-              optional: true
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
+    securityContext: {{ include "rollcall.podSecurity" (list . (fromYaml `{"fsGroup":65532,"runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}`)) }}
+    serviceAccountName: rollcall-restore
+    sidecars:
+    - command:
+      - restore-state
+      env:
+      - name: ROLLCALL_BACKUP_FROM
+        value: '{{"{{"}}inputs.parameters.from}}'
+      - name: ROLLCALL_IDENTITY_FILE
+        value: '{{"{{"}}=inputs.parameters[''keys''] == ''true'' ? ''/identity/key.txt'' : ''''}}'
+      - name: ROLLCALL_DRY_RUN
+        value: '{{"{{"}}inputs.parameters.dryRun}}'
+      - name: ROLLCALL_LOCK_WAIT
+        value: '{{"{{"}}inputs.parameters.lockWait}}'
+      - name: ROLLCALL_USER
+        value: '{{"{{"}}inputs.parameters.user}}'
+      - name: ROLLCALL_RUN_KIND
+        value: Workflow
+      - name: ROLLCALL_RUN_NAME
+        value: '{{"{{"}}workflow.name}}'
+      - name: ROLLCALL_RUN_UID
+        value: '{{"{{"}}workflow.uid}}'
+      - name: ROLLCALL_RUN_NODE
+        value: '{{"{{"}}node.name}}'
+      - name: ROLLCALL_RUN_LABELS
+        value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_POD
+        valueFrom:
+          fieldRef:
+            fieldPath: metadata.name
+      - name: ROLLCALL_HOST
+        valueFrom:
+          fieldRef:
+            fieldPath: spec.nodeName
+      - name: ROLLCALL_CLUSTER
+        valueFrom:
+          configMapKeyRef:
+            key: name
+            name: rollcall-cluster
             optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: restore-state
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
-      - args:
-        - restore-state
-        command:
-        - rollcall
-        - print-log
-        env:
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: main
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
+      - name: ROLLCALL_SPOOL
+        value: /spool
+      - name: ROLLCALL_OUT
+        value: /spool/out
+      envFrom:
+      - configMapRef:
+          name: rollcall-settings
+          optional: true
+      - secretRef:
+          name: rollcall-settings
+          optional: true
+      image: {{ include "rollcall.image" . | toJson }}
+      name: restore-state
+      resources: {{ .Values.resources | toJson }}
+      securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
       volumeMounts:
+      - mountPath: /spool
+        name: spool
       - mountPath: /identity
         name: identity
         readOnly: true
@@ -747,30 +711,14 @@ spec:
       - mountPath: /etc/rollcall/ca
         name: ca
         readOnly: true
-      - mountPath: /spool
-        name: spool
-      - mountPath: /backup
-        name: backup
-        readOnly: true
-    name: from-volume
-    outputs:
-      parameters:
-      - globalName: result
-        name: result
-        value: ""
-      - globalName: proof
-        name: proof
-        valueFrom:
-          default: none
-          path: /spool/proof
-    retryStrategy:
-      backoff:
-        duration: 5s
-        factor: 2
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
-      limit: "2"
-      retryPolicy: Always
+      {{- with .Values.image.pullPolicy }}
+      imagePullPolicy: {{ toJson . }}
+      {{- end }}
     volumes:
+    - emptyDir:
+        medium: Memory
+        sizeLimit: 2Mi
+      name: spool
     - name: identity
       secret:
         optional: true
@@ -783,37 +731,228 @@ spec:
         name: rollcall-ca
         optional: true
       name: ca
-    - emptyDir:
-        medium: Memory
-        sizeLimit: 1Mi
-      name: spool
-    - name: backup
-      persistentVolumeClaim:
-        claimName: '{{"{{"}}workflow.parameters.claim}}'
-        readOnly: true
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
-  - annotations:
-      workflows.argoproj.io/description: Reports the result.
-    name: end
+  - activeDeadlineSeconds: 86400
+    annotations:
+      workflows.argoproj.io/description: Restores the document on the claim's volume.
+    container:
+      args:
+      - restore-state
+      command:
+      - rollcall
+      - print-log
+      env:
+      - name: ROLLCALL_SPOOL
+        value: /spool
+      image: {{ include "rollcall.image" . | toJson }}
+      resources: {{ .Values.resources | toJson }}
+      securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
+      volumeMounts:
+      - mountPath: /spool
+        name: spool
+      {{- with .Values.image.pullPolicy }}
+      imagePullPolicy: {{ toJson . }}
+      {{- end }}
+    inputs:
+      parameters:
+      - default: configmap/rollcall-backup
+        name: from
+      - default: ""
+        name: claim
+      - default: "false"
+        name: keys
+      - default: "false"
+        name: dryRun
+      - default: 0s
+        name: lockWait
+      - default: ""
+        name: user
+    metadata:
+      annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","sidecar.istio.io/inject":"false"}`) .Values.podAnnotations) }}
+      labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall","rollcall.dev/operation":"restore-state"}`)) }}
+    name: from-volume
     outputs:
       parameters:
       - globalName: result
         name: result
         valueFrom:
-          default: see the messages of the steps
-          expression: |
-            let decoded = fromJSON(fromBase64('{{"{{"}}=toBase64(workflow.failures)}}'));
-            let nodes = (type(decoded) == 'string' ? fromJSON(decoded) : decoded) ?? [];
-            let failed = sortBy(filter(nodes, .templateName != 'release-lock'), string(.finishedAt));
-            let cause = findLast(failed, .message matches '^[^{]*exit code [1-8][)]: [{]') ?? findLast(failed, .displayName matches '[(][0-9]+[)]$');
-            '{{"{{"}}=workflow.status}}' == 'Succeeded' ? 'succeeded' :
-            !(cause.message matches '^[^{]*[)]: [{]"exitCode":[1-9]') ? cause.message :
-            (let report = fromJSON(cause.message[indexOf(cause.message, '{'):]);
-            report.message endsWith ' ...' && report.next != nil ? report.message + '; ' + report.next : report.message)
+          default: the pod ended without a result
+          path: /spool/result
+      - globalName: proof
+        name: proof
+        valueFrom:
+          default: none
+          path: /spool/proof
+      - globalName: report
+        name: report
+        valueFrom:
+          default: '{"phase":"Failed","message":"the pod ended without a result"}'
+          path: /spool/report
+    podSpecPatch: |
+      enableServiceLinks: false
+      automountServiceAccountToken: true
+      terminationGracePeriodSeconds: 30
+      initContainers:
+        - name: init
+          securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+          resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
+      containers:
+        - name: wait
+          securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+          resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
+    retryStrategy:
+      backoff:
+        duration: 2s
+        factor: 7
+      expression: '!(lastRetry.message matches ''^main: Error [(]exit code [1-8][)]: '')'
+      limit: "2"
+      retryPolicy: Always
+    securityContext: {{ include "rollcall.podSecurity" (list . (fromYaml `{"fsGroup":65532,"runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}`)) }}
+    serviceAccountName: rollcall-restore
+    sidecars:
+    - command:
+      - restore-state
+      env:
+      - name: ROLLCALL_BACKUP_FROM
+        value: '{{"{{"}}inputs.parameters.from}}'
+      - name: ROLLCALL_IDENTITY_FILE
+        value: '{{"{{"}}=inputs.parameters[''keys''] == ''true'' ? ''/identity/key.txt'' : ''''}}'
+      - name: ROLLCALL_DRY_RUN
+        value: '{{"{{"}}inputs.parameters.dryRun}}'
+      - name: ROLLCALL_LOCK_WAIT
+        value: '{{"{{"}}inputs.parameters.lockWait}}'
+      - name: ROLLCALL_USER
+        value: '{{"{{"}}inputs.parameters.user}}'
+      - name: ROLLCALL_RUN_KIND
+        value: Workflow
+      - name: ROLLCALL_RUN_NAME
+        value: '{{"{{"}}workflow.name}}'
+      - name: ROLLCALL_RUN_UID
+        value: '{{"{{"}}workflow.uid}}'
+      - name: ROLLCALL_RUN_NODE
+        value: '{{"{{"}}node.name}}'
+      - name: ROLLCALL_RUN_LABELS
+        value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_POD
+        valueFrom:
+          fieldRef:
+            fieldPath: metadata.name
+      - name: ROLLCALL_HOST
+        valueFrom:
+          fieldRef:
+            fieldPath: spec.nodeName
+      - name: ROLLCALL_CLUSTER
+        valueFrom:
+          configMapKeyRef:
+            key: name
+            name: rollcall-cluster
+            optional: true
+      - name: ROLLCALL_SPOOL
+        value: /spool
+      - name: ROLLCALL_OUT
+        value: /spool/out
+      envFrom:
+      - configMapRef:
+          name: rollcall-settings
+          optional: true
+      - secretRef:
+          name: rollcall-settings
+          optional: true
+      image: {{ include "rollcall.image" . | toJson }}
+      name: restore-state
+      resources: {{ .Values.resources | toJson }}
+      securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
+      volumeMounts:
+      - mountPath: /spool
+        name: spool
+      - mountPath: /identity
+        name: identity
+        readOnly: true
+      - mountPath: /backup
+        name: backup
+        readOnly: true
+      - mountPath: /etc/rollcall/clusters
+        name: clusters
+        readOnly: true
+      - mountPath: /etc/rollcall/ca
+        name: ca
+        readOnly: true
+      {{- with .Values.image.pullPolicy }}
+      imagePullPolicy: {{ toJson . }}
+      {{- end }}
+    volumes:
+    - emptyDir:
+        medium: Memory
+        sizeLimit: 2Mi
+      name: spool
+    - name: identity
+      secret:
+        optional: true
+        secretName: rollcall-restore-identity
+    - name: backup
+      persistentVolumeClaim:
+        claimName: '{{"{{"}}inputs.parameters.claim}}'
+    - name: clusters
+      secret:
+        optional: true
+        secretName: rollcall-clusters
+    - configMap:
+        name: rollcall-ca
+        optional: true
+      name: ca
+    {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
+  - annotations:
+      workflows.argoproj.io/description: Uses a ConfigMap, or the claim's volume.
+    inputs:
+      parameters:
+      - default: configmap/rollcall-backup
+        name: from
+      - default: ""
+        name: claim
+      - default: "false"
+        name: keys
+      - default: "false"
+        name: dryRun
+      - default: 0s
+        name: lockWait
+      - default: ""
+        name: user
+    name: restore-state
     steps:
-    - - name: no-cleanup
-        template: end
-        when: "false"
+    - - arguments:
+          parameters:
+          - name: from
+            value: '{{"{{"}}inputs.parameters.from}}'
+          - name: claim
+            value: '{{"{{"}}inputs.parameters.claim}}'
+          - name: keys
+            value: '{{"{{"}}inputs.parameters.keys}}'
+          - name: dryRun
+            value: '{{"{{"}}inputs.parameters.dryRun}}'
+          - name: lockWait
+            value: '{{"{{"}}inputs.parameters.lockWait}}'
+          - name: user
+            value: '{{"{{"}}inputs.parameters.user}}'
+        name: run
+        template: from-configmap
+        when: '{{"{{"}}=inputs.parameters.claim == ''''}}'
+      - arguments:
+          parameters:
+          - name: from
+            value: '{{"{{"}}inputs.parameters.from}}'
+          - name: claim
+            value: '{{"{{"}}inputs.parameters.claim}}'
+          - name: keys
+            value: '{{"{{"}}inputs.parameters.keys}}'
+          - name: dryRun
+            value: '{{"{{"}}inputs.parameters.dryRun}}'
+          - name: lockWait
+            value: '{{"{{"}}inputs.parameters.lockWait}}'
+          - name: user
+            value: '{{"{{"}}inputs.parameters.user}}'
+        name: run-with-claim
+        template: from-volume
+        when: '{{"{{"}}=inputs.parameters.claim != ''''}}'
   ttlStrategy:
     secondsAfterCompletion: 86400
   workflowMetadata:

@@ -177,6 +177,124 @@ metadata:
   labels:
     app.kubernetes.io/name: rollcall
     app.kubernetes.io/part-of: rollcall
+  name: scale
+  namespace: {{ .Release.Namespace | toJson }}
+spec:
+  concurrencyPolicy: Forbid
+  failedJobsHistoryLimit: 20
+  jobTemplate:
+    spec:
+      activeDeadlineSeconds: 86400
+      backoffLimit: 3
+      podFailurePolicy:
+        rules:
+        - action: Ignore
+          onPodConditions:
+          - status: "True"
+            type: DisruptionTarget
+        - action: FailJob
+          onExitCodes:
+            containerName: run
+            operator: In
+            values:
+            - 2
+            - 3
+            - 4
+            - 5
+            - 7
+            - 8
+      template:
+        metadata:
+          annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","sidecar.istio.io/inject":"false"}`) .Values.podAnnotations) }}
+          labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall"}`)) }}
+        spec:
+          automountServiceAccountToken: true
+          containers:
+          - command:
+            - run
+            env:
+            - name: ROLLCALL_OPERATION
+              value: scale
+            - name: ROLLCALL_LOCK_WAIT
+              value: 10m
+            - name: ROLLCALL_READY_TIMEOUT
+              value: 10m
+            - name: ROLLCALL_TROUBLE_AFTER
+              value: 45s
+            - name: ROLLCALL_RUN_KIND
+              value: Job
+            - name: ROLLCALL_RUN_NAME
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.labels['batch.kubernetes.io/job-name']
+            - name: ROLLCALL_RUN_UID
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.labels['batch.kubernetes.io/controller-uid']
+            - name: ROLLCALL_POD
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.name
+            - name: ROLLCALL_HOST
+              valueFrom:
+                fieldRef:
+                  fieldPath: spec.nodeName
+            - name: ROLLCALL_CLUSTER
+              valueFrom:
+                configMapKeyRef:
+                  key: name
+                  name: rollcall-cluster
+                  optional: true
+            envFrom:
+            - configMapRef:
+                name: rollcall-settings
+                optional: true
+            - secretRef:
+                name: rollcall-settings
+                optional: true
+            image: {{ include "rollcall.image" . | toJson }}
+            name: run
+            resources: {{ .Values.resources | toJson }}
+            securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
+            volumeMounts:
+            - mountPath: /etc/rollcall/clusters
+              name: clusters
+              readOnly: true
+            - mountPath: /etc/rollcall/ca
+              name: ca
+              readOnly: true
+            {{- with .Values.image.pullPolicy }}
+            imagePullPolicy: {{ toJson . }}
+            {{- end }}
+          enableServiceLinks: false
+          restartPolicy: Never
+          securityContext: {{ include "rollcall.podSecurity" (list . (fromYaml `{"runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}`)) }}
+          serviceAccountName: rollcall
+          terminationGracePeriodSeconds: 30
+          volumes:
+          - name: clusters
+            secret:
+              optional: true
+              secretName: rollcall-clusters
+          - configMap:
+              name: rollcall-ca
+              optional: true
+            name: ca
+          {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 10 }}{{ end }}
+      ttlSecondsAfterFinished: 86400
+  schedule: 0 0 1 1 *
+  successfulJobsHistoryLimit: 20
+  suspend: true
+---
+apiVersion: batch/v1
+kind: CronJob
+metadata:
+  annotations:
+    rollcall.dev/crd-revision: "7"
+    rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
+  labels:
+    app.kubernetes.io/name: rollcall
+    app.kubernetes.io/part-of: rollcall
   name: scale-up
   namespace: {{ .Release.Namespace | toJson }}
 spec:
@@ -1577,6 +1695,321 @@ kind: WorkflowTemplate
 metadata:
   annotations:
     workflows.argoproj.io/description: |
+      Waits for the lock, and then runs scale-up or scale-down, whichever leads to the desired
+      count. Of two requests for a count, the older never takes effect after the newer.
+    workflows.argoproj.io/title: Scale the validator set
+  labels:
+    app.kubernetes.io/name: rollcall
+    app.kubernetes.io/part-of: rollcall
+    {{- with .Values.argo.instanceID }}
+    workflows.argoproj.io/controller-instanceid: {{ toJson . }}
+    {{- end }}
+  name: scale
+  namespace: {{ .Release.Namespace | toJson }}
+spec:
+  activeDeadlineSeconds: 86400
+  archiveLogs: false
+  arguments:
+    parameters:
+    - description: Desired number of validators, in decimal digits.
+      name: validators
+    - description: Remove validators even if other accounts have delegated to them; those delegations stop earning rewards.
+      enum:
+      - "false"
+      - "true"
+      name: abandonDelegations
+      value: "false"
+    - description: Transaction that was signed offline (see spec.keys.offline), as the validator's name, a colon, and the transaction's JSON in base64.
+      name: signedTx
+      value: ""
+    - description: Name of the ValidatorNetwork; optional if the namespace has exactly one.
+      name: network
+      value: ""
+    - description: How long to wait while another run holds the lock; 0s fails immediately with exit code 3.
+      name: lockWait
+      value: 10m
+    - description: How long to wait for pods to become ready and synced, or to terminate; this includes the time to provision Kubernetes nodes and volumes.
+      name: readyTimeout
+      value: 10m
+    - description: How long a new pod may have a startup error, such as a missing image, before the run fails.
+      name: troubleAfter
+      value: 45s
+    - description: Print the plan and stop, without taking the lock or changing anything.
+      enum:
+      - "false"
+      - "true"
+      name: dryRun
+      value: "false"
+    - description: User who started the run, shown in the lock and in the history.
+      name: user
+      value: ""
+    - description: Reason for the run, shown to users who wait for the lock.
+      name: reason
+      value: ""
+  artifactRepositoryRef:
+    configMap: rollcall-artifacts
+    key: none
+  entrypoint: submit
+  metrics:
+    prometheus:
+    - help: Duration of a Rollcall run in seconds, by operation and by how it ended.
+      histogram:
+        buckets:
+        - 10
+        - 20
+        - 30
+        - 60
+        - 120
+        - 300
+        - 600
+        - 1800
+        - 3600
+        value: '{{"{{"}}workflow.duration}}'
+      labels:
+      - key: operation
+        value: scale
+      - key: status
+        value: '{{"{{"}}workflow.status}}'
+      name: rollcall_run_duration_seconds
+  templates:
+  - activeDeadlineSeconds: 86400
+    annotations:
+      workflows.argoproj.io/description: Runs the steps in order. Each reads the current state first, so a retry repeats all of them.
+    container:
+      args:
+      - run
+      command:
+      - rollcall
+      - print-log
+      env:
+      - name: ROLLCALL_SPOOL
+        value: /spool
+      image: {{ include "rollcall.image" . | toJson }}
+      resources: {{ .Values.resources | toJson }}
+      securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
+      volumeMounts:
+      - mountPath: /spool
+        name: spool
+      {{- with .Values.image.pullPolicy }}
+      imagePullPolicy: {{ toJson . }}
+      {{- end }}
+    inputs:
+      parameters:
+      - name: validators
+      - default: "false"
+        name: abandonDelegations
+      - default: ""
+        name: signedTx
+      - default: ""
+        name: network
+      - default: 10m
+        name: lockWait
+      - default: 10m
+        name: readyTimeout
+      - default: 45s
+        name: troubleAfter
+      - default: "false"
+        name: dryRun
+      - default: ""
+        name: user
+      - default: ""
+        name: reason
+    metadata:
+      annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","sidecar.istio.io/inject":"false"}`) .Values.podAnnotations) }}
+      labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall","rollcall.dev/operation":"scale"}`)) }}
+    name: scale
+    outputs:
+      parameters:
+      - globalName: result
+        name: result
+        valueFrom:
+          default: the pod ended without a result
+          path: /spool/result
+      - globalName: proof
+        name: proof
+        valueFrom:
+          default: none
+          path: /spool/proof
+      - globalName: report
+        name: report
+        valueFrom:
+          default: '{"phase":"Failed","message":"the pod ended without a result"}'
+          path: /spool/report
+    podSpecPatch: |
+      enableServiceLinks: false
+      automountServiceAccountToken: true
+      terminationGracePeriodSeconds: 30
+      initContainers:
+        - name: init
+          securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+          resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
+      containers:
+        - name: wait
+          securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+          resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
+    retryStrategy:
+      backoff:
+        duration: 2s
+        factor: 7
+      expression: '!(lastRetry.message matches ''^main: Error [(]exit code [1-8][)]: '')'
+      limit: "2"
+      retryPolicy: Always
+    securityContext: {{ include "rollcall.podSecurity" (list . (fromYaml `{"fsGroup":65532,"runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}`)) }}
+    serviceAccountName: rollcall
+    sidecars:
+    - command:
+      - run
+      env:
+      - name: ROLLCALL_OPERATION
+        value: scale
+      - name: ROLLCALL_VALIDATORS
+        value: '{{"{{"}}inputs.parameters.validators}}'
+      - name: ROLLCALL_ABANDON_DELEGATIONS
+        value: '{{"{{"}}inputs.parameters.abandonDelegations}}'
+      - name: ROLLCALL_SIGNED_TX
+        value: '{{"{{"}}inputs.parameters.signedTx}}'
+      - name: ROLLCALL_NETWORK
+        value: '{{"{{"}}inputs.parameters.network}}'
+      - name: ROLLCALL_LOCK_WAIT
+        value: '{{"{{"}}inputs.parameters.lockWait}}'
+      - name: ROLLCALL_READY_TIMEOUT
+        value: '{{"{{"}}inputs.parameters.readyTimeout}}'
+      - name: ROLLCALL_TROUBLE_AFTER
+        value: '{{"{{"}}inputs.parameters.troubleAfter}}'
+      - name: ROLLCALL_DRY_RUN
+        value: '{{"{{"}}inputs.parameters.dryRun}}'
+      - name: ROLLCALL_USER
+        value: '{{"{{"}}inputs.parameters.user}}'
+      - name: ROLLCALL_REASON
+        value: '{{"{{"}}inputs.parameters.reason}}'
+      - name: ROLLCALL_RUN_KIND
+        value: Workflow
+      - name: ROLLCALL_RUN_NAME
+        value: '{{"{{"}}workflow.name}}'
+      - name: ROLLCALL_RUN_UID
+        value: '{{"{{"}}workflow.uid}}'
+      - name: ROLLCALL_RUN_NODE
+        value: '{{"{{"}}node.name}}'
+      - name: ROLLCALL_RUN_LABELS
+        value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_POD
+        valueFrom:
+          fieldRef:
+            fieldPath: metadata.name
+      - name: ROLLCALL_HOST
+        valueFrom:
+          fieldRef:
+            fieldPath: spec.nodeName
+      - name: ROLLCALL_CLUSTER
+        valueFrom:
+          configMapKeyRef:
+            key: name
+            name: rollcall-cluster
+            optional: true
+      - name: ROLLCALL_SPOOL
+        value: /spool
+      - name: ROLLCALL_OUT
+        value: /spool/out
+      envFrom:
+      - configMapRef:
+          name: rollcall-settings
+          optional: true
+      - secretRef:
+          name: rollcall-settings
+          optional: true
+      image: {{ include "rollcall.image" . | toJson }}
+      name: run
+      resources: {{ .Values.resources | toJson }}
+      securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
+      volumeMounts:
+      - mountPath: /spool
+        name: spool
+      - mountPath: /etc/rollcall/clusters
+        name: clusters
+        readOnly: true
+      - mountPath: /etc/rollcall/ca
+        name: ca
+        readOnly: true
+      {{- with .Values.image.pullPolicy }}
+      imagePullPolicy: {{ toJson . }}
+      {{- end }}
+    volumes:
+    - emptyDir:
+        medium: Memory
+        sizeLimit: 2Mi
+      name: spool
+    - name: clusters
+      secret:
+        optional: true
+        secretName: rollcall-clusters
+    - configMap:
+        name: rollcall-ca
+        optional: true
+      name: ca
+    {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
+  - annotations:
+      workflows.argoproj.io/description: Runs the template scale with the Workflow's parameters.
+    inputs:
+      parameters:
+      - name: validators
+      - default: "false"
+        name: abandonDelegations
+      - default: ""
+        name: signedTx
+      - default: ""
+        name: network
+      - default: 10m
+        name: lockWait
+      - default: 10m
+        name: readyTimeout
+      - default: 45s
+        name: troubleAfter
+      - default: "false"
+        name: dryRun
+      - default: ""
+        name: user
+      - default: ""
+        name: reason
+    name: submit
+    steps:
+    - - arguments:
+          parameters:
+          - name: validators
+            value: '{{"{{"}}inputs.parameters.validators}}'
+          - name: abandonDelegations
+            value: '{{"{{"}}inputs.parameters.abandonDelegations}}'
+          - name: signedTx
+            value: '{{"{{"}}inputs.parameters.signedTx}}'
+          - name: network
+            value: '{{"{{"}}inputs.parameters.network}}'
+          - name: lockWait
+            value: '{{"{{"}}inputs.parameters.lockWait}}'
+          - name: readyTimeout
+            value: '{{"{{"}}inputs.parameters.readyTimeout}}'
+          - name: troubleAfter
+            value: '{{"{{"}}inputs.parameters.troubleAfter}}'
+          - name: dryRun
+            value: '{{"{{"}}inputs.parameters.dryRun}}'
+          - name: user
+            value: '{{"{{"}}inputs.parameters.user}}'
+          - name: reason
+            value: '{{"{{"}}inputs.parameters.reason}}'
+        name: run
+        template: scale
+  ttlStrategy:
+    secondsAfterCompletion: 86400
+  workflowMetadata:
+    labels:
+      app.kubernetes.io/part-of: rollcall
+      rollcall.dev/operation: scale
+{{- end }}
+{{- if (include "rollcall.argo" .) }}
+---
+apiVersion: argoproj.io/v1alpha1
+kind: WorkflowTemplate
+metadata:
+  annotations:
+    workflows.argoproj.io/description: |
       Starts pods up to the desired count and waits until their nodes are synced. Then stakes
       them in batches that keep the quorum, and verifies that they sign blocks. Repeating the
       operation with the same count changes nothing.
@@ -1626,7 +2059,7 @@ spec:
   artifactRepositoryRef:
     configMap: rollcall-artifacts
     key: none
-  entrypoint: scale-up
+  entrypoint: submit
   metrics:
     prometheus:
     - help: Duration of a Rollcall run in seconds, by operation and by how it ended.
@@ -1648,680 +2081,787 @@ spec:
       - key: status
         value: '{{"{{"}}workflow.status}}'
       name: rollcall_run_duration_seconds
-  onExit: end
-  podMetadata:
-    annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","sidecar.istio.io/inject":"false"}`) .Values.podAnnotations) }}
-    labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall","rollcall.dev/operation":"scale-up"}`)) }}
-  podSpecPatch: |
-    enableServiceLinks: false
-    automountServiceAccountToken: true
-    terminationGracePeriodSeconds: 30
-    initContainers:
-      - name: init
-        securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
-        resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
-    containers:
-      - name: wait
-        securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
-        resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
-  securityContext: {{ include "rollcall.podSecurity" (list . (fromYaml `{"fsGroup":65532,"runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}`)) }}
-  serviceAccountName: rollcall
   templates:
-  - annotations:
-      workflows.argoproj.io/description: |
-        Runs the steps in order, each in its own container.
-        Each step reads the current state first, so a retry repeats all steps under the same lock.
-    containerSet:
-      containers:
-      - command:
-        - acquire-lock
-        env:
-        - name: ROLLCALL_OPERATION
-          value: scale-up
-        - name: ROLLCALL_VALIDATORS
-          value: '{{"{{"}}workflow.parameters.validators}}'
-        - name: ROLLCALL_SIGNED_TX
-          value: '{{"{{"}}workflow.parameters.signedTx}}'
-        - name: ROLLCALL_NETWORK
-          value: '{{"{{"}}workflow.parameters.network}}'
-        - name: ROLLCALL_LOCK_WAIT
-          value: '{{"{{"}}workflow.parameters.lockWait}}'
-        - name: ROLLCALL_READY_TIMEOUT
-          value: '{{"{{"}}workflow.parameters.readyTimeout}}'
-        - name: ROLLCALL_TROUBLE_AFTER
-          value: '{{"{{"}}workflow.parameters.troubleAfter}}'
-        - name: ROLLCALL_DRY_RUN
-          value: '{{"{{"}}workflow.parameters.dryRun}}'
-        - name: ROLLCALL_USER
-          value: '{{"{{"}}workflow.parameters.user}}'
-        - name: ROLLCALL_REASON
-          value: '{{"{{"}}workflow.parameters.reason}}'
-        - name: ROLLCALL_RUN_KIND
-          value: Workflow
-        - name: ROLLCALL_RUN_NAME
-          value: '{{"{{"}}workflow.name}}'
-        - name: ROLLCALL_RUN_UID
-          value: '{{"{{"}}workflow.uid}}'
-        - name: ROLLCALL_RUN_LABELS
-          value: '{{"{{"}}workflow.labels.json}}'
-        - name: ROLLCALL_OUT
-          value: /out
-        - name: ROLLCALL_ORDER
-          value: acquire-lock load-keys plan scale wait-ready stake verify-consensus save-state release-lock
-        - name: ROLLCALL_POD
-          valueFrom:
-            fieldRef:
-              fieldPath: metadata.name
-        - name: ROLLCALL_HOST
-          valueFrom:
-            fieldRef:
-              fieldPath: spec.nodeName
-        - name: ROLLCALL_CLUSTER
-          valueFrom:
-            configMapKeyRef:
-              key: name
-              name: rollcall-cluster
-              optional: true
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: acquire-lock
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
-      - command:
-        - load-keys
-        env:
-        - name: ROLLCALL_OPERATION
-          value: scale-up
-        - name: ROLLCALL_VALIDATORS
-          value: '{{"{{"}}workflow.parameters.validators}}'
-        - name: ROLLCALL_SIGNED_TX
-          value: '{{"{{"}}workflow.parameters.signedTx}}'
-        - name: ROLLCALL_NETWORK
-          value: '{{"{{"}}workflow.parameters.network}}'
-        - name: ROLLCALL_LOCK_WAIT
-          value: '{{"{{"}}workflow.parameters.lockWait}}'
-        - name: ROLLCALL_READY_TIMEOUT
-          value: '{{"{{"}}workflow.parameters.readyTimeout}}'
-        - name: ROLLCALL_TROUBLE_AFTER
-          value: '{{"{{"}}workflow.parameters.troubleAfter}}'
-        - name: ROLLCALL_DRY_RUN
-          value: '{{"{{"}}workflow.parameters.dryRun}}'
-        - name: ROLLCALL_USER
-          value: '{{"{{"}}workflow.parameters.user}}'
-        - name: ROLLCALL_REASON
-          value: '{{"{{"}}workflow.parameters.reason}}'
-        - name: ROLLCALL_RUN_KIND
-          value: Workflow
-        - name: ROLLCALL_RUN_NAME
-          value: '{{"{{"}}workflow.name}}'
-        - name: ROLLCALL_RUN_UID
-          value: '{{"{{"}}workflow.uid}}'
-        - name: ROLLCALL_RUN_LABELS
-          value: '{{"{{"}}workflow.labels.json}}'
-        - name: ROLLCALL_OUT
-          value: /out
-        - name: ROLLCALL_ORDER
-          value: acquire-lock load-keys plan scale wait-ready stake verify-consensus save-state release-lock
-        - name: ROLLCALL_POD
-          valueFrom:
-            fieldRef:
-              fieldPath: metadata.name
-        - name: ROLLCALL_HOST
-          valueFrom:
-            fieldRef:
-              fieldPath: spec.nodeName
-        - name: ROLLCALL_CLUSTER
-          valueFrom:
-            configMapKeyRef:
-              key: name
-              name: rollcall-cluster
-              optional: true
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: load-keys
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
-      - command:
-        - plan
-        env:
-        - name: ROLLCALL_OPERATION
-          value: scale-up
-        - name: ROLLCALL_VALIDATORS
-          value: '{{"{{"}}workflow.parameters.validators}}'
-        - name: ROLLCALL_SIGNED_TX
-          value: '{{"{{"}}workflow.parameters.signedTx}}'
-        - name: ROLLCALL_NETWORK
-          value: '{{"{{"}}workflow.parameters.network}}'
-        - name: ROLLCALL_LOCK_WAIT
-          value: '{{"{{"}}workflow.parameters.lockWait}}'
-        - name: ROLLCALL_READY_TIMEOUT
-          value: '{{"{{"}}workflow.parameters.readyTimeout}}'
-        - name: ROLLCALL_TROUBLE_AFTER
-          value: '{{"{{"}}workflow.parameters.troubleAfter}}'
-        - name: ROLLCALL_DRY_RUN
-          value: '{{"{{"}}workflow.parameters.dryRun}}'
-        - name: ROLLCALL_USER
-          value: '{{"{{"}}workflow.parameters.user}}'
-        - name: ROLLCALL_REASON
-          value: '{{"{{"}}workflow.parameters.reason}}'
-        - name: ROLLCALL_RUN_KIND
-          value: Workflow
-        - name: ROLLCALL_RUN_NAME
-          value: '{{"{{"}}workflow.name}}'
-        - name: ROLLCALL_RUN_UID
-          value: '{{"{{"}}workflow.uid}}'
-        - name: ROLLCALL_RUN_LABELS
-          value: '{{"{{"}}workflow.labels.json}}'
-        - name: ROLLCALL_OUT
-          value: /out
-        - name: ROLLCALL_ORDER
-          value: acquire-lock load-keys plan scale wait-ready stake verify-consensus save-state release-lock
-        - name: ROLLCALL_POD
-          valueFrom:
-            fieldRef:
-              fieldPath: metadata.name
-        - name: ROLLCALL_HOST
-          valueFrom:
-            fieldRef:
-              fieldPath: spec.nodeName
-        - name: ROLLCALL_CLUSTER
-          valueFrom:
-            configMapKeyRef:
-              key: name
-              name: rollcall-cluster
-              optional: true
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: plan
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
-      - command:
-        - scale
-        env:
-        - name: ROLLCALL_OPERATION
-          value: scale-up
-        - name: ROLLCALL_VALIDATORS
-          value: '{{"{{"}}workflow.parameters.validators}}'
-        - name: ROLLCALL_SIGNED_TX
-          value: '{{"{{"}}workflow.parameters.signedTx}}'
-        - name: ROLLCALL_NETWORK
-          value: '{{"{{"}}workflow.parameters.network}}'
-        - name: ROLLCALL_LOCK_WAIT
-          value: '{{"{{"}}workflow.parameters.lockWait}}'
-        - name: ROLLCALL_READY_TIMEOUT
-          value: '{{"{{"}}workflow.parameters.readyTimeout}}'
-        - name: ROLLCALL_TROUBLE_AFTER
-          value: '{{"{{"}}workflow.parameters.troubleAfter}}'
-        - name: ROLLCALL_DRY_RUN
-          value: '{{"{{"}}workflow.parameters.dryRun}}'
-        - name: ROLLCALL_USER
-          value: '{{"{{"}}workflow.parameters.user}}'
-        - name: ROLLCALL_REASON
-          value: '{{"{{"}}workflow.parameters.reason}}'
-        - name: ROLLCALL_RUN_KIND
-          value: Workflow
-        - name: ROLLCALL_RUN_NAME
-          value: '{{"{{"}}workflow.name}}'
-        - name: ROLLCALL_RUN_UID
-          value: '{{"{{"}}workflow.uid}}'
-        - name: ROLLCALL_RUN_LABELS
-          value: '{{"{{"}}workflow.labels.json}}'
-        - name: ROLLCALL_OUT
-          value: /out
-        - name: ROLLCALL_ORDER
-          value: acquire-lock load-keys plan scale wait-ready stake verify-consensus save-state release-lock
-        - name: ROLLCALL_POD
-          valueFrom:
-            fieldRef:
-              fieldPath: metadata.name
-        - name: ROLLCALL_HOST
-          valueFrom:
-            fieldRef:
-              fieldPath: spec.nodeName
-        - name: ROLLCALL_CLUSTER
-          valueFrom:
-            configMapKeyRef:
-              key: name
-              name: rollcall-cluster
-              optional: true
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: scale
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
-      - command:
-        - wait-ready
-        env:
-        - name: ROLLCALL_OPERATION
-          value: scale-up
-        - name: ROLLCALL_VALIDATORS
-          value: '{{"{{"}}workflow.parameters.validators}}'
-        - name: ROLLCALL_SIGNED_TX
-          value: '{{"{{"}}workflow.parameters.signedTx}}'
-        - name: ROLLCALL_NETWORK
-          value: '{{"{{"}}workflow.parameters.network}}'
-        - name: ROLLCALL_LOCK_WAIT
-          value: '{{"{{"}}workflow.parameters.lockWait}}'
-        - name: ROLLCALL_READY_TIMEOUT
-          value: '{{"{{"}}workflow.parameters.readyTimeout}}'
-        - name: ROLLCALL_TROUBLE_AFTER
-          value: '{{"{{"}}workflow.parameters.troubleAfter}}'
-        - name: ROLLCALL_DRY_RUN
-          value: '{{"{{"}}workflow.parameters.dryRun}}'
-        - name: ROLLCALL_USER
-          value: '{{"{{"}}workflow.parameters.user}}'
-        - name: ROLLCALL_REASON
-          value: '{{"{{"}}workflow.parameters.reason}}'
-        - name: ROLLCALL_RUN_KIND
-          value: Workflow
-        - name: ROLLCALL_RUN_NAME
-          value: '{{"{{"}}workflow.name}}'
-        - name: ROLLCALL_RUN_UID
-          value: '{{"{{"}}workflow.uid}}'
-        - name: ROLLCALL_RUN_LABELS
-          value: '{{"{{"}}workflow.labels.json}}'
-        - name: ROLLCALL_OUT
-          value: /out
-        - name: ROLLCALL_ORDER
-          value: acquire-lock load-keys plan scale wait-ready stake verify-consensus save-state release-lock
-        - name: ROLLCALL_POD
-          valueFrom:
-            fieldRef:
-              fieldPath: metadata.name
-        - name: ROLLCALL_HOST
-          valueFrom:
-            fieldRef:
-              fieldPath: spec.nodeName
-        - name: ROLLCALL_CLUSTER
-          valueFrom:
-            configMapKeyRef:
-              key: name
-              name: rollcall-cluster
-              optional: true
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: wait-ready
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
-      - command:
-        - stake
-        env:
-        - name: ROLLCALL_OPERATION
-          value: scale-up
-        - name: ROLLCALL_VALIDATORS
-          value: '{{"{{"}}workflow.parameters.validators}}'
-        - name: ROLLCALL_SIGNED_TX
-          value: '{{"{{"}}workflow.parameters.signedTx}}'
-        - name: ROLLCALL_NETWORK
-          value: '{{"{{"}}workflow.parameters.network}}'
-        - name: ROLLCALL_LOCK_WAIT
-          value: '{{"{{"}}workflow.parameters.lockWait}}'
-        - name: ROLLCALL_READY_TIMEOUT
-          value: '{{"{{"}}workflow.parameters.readyTimeout}}'
-        - name: ROLLCALL_TROUBLE_AFTER
-          value: '{{"{{"}}workflow.parameters.troubleAfter}}'
-        - name: ROLLCALL_DRY_RUN
-          value: '{{"{{"}}workflow.parameters.dryRun}}'
-        - name: ROLLCALL_USER
-          value: '{{"{{"}}workflow.parameters.user}}'
-        - name: ROLLCALL_REASON
-          value: '{{"{{"}}workflow.parameters.reason}}'
-        - name: ROLLCALL_RUN_KIND
-          value: Workflow
-        - name: ROLLCALL_RUN_NAME
-          value: '{{"{{"}}workflow.name}}'
-        - name: ROLLCALL_RUN_UID
-          value: '{{"{{"}}workflow.uid}}'
-        - name: ROLLCALL_RUN_LABELS
-          value: '{{"{{"}}workflow.labels.json}}'
-        - name: ROLLCALL_OUT
-          value: /out
-        - name: ROLLCALL_ORDER
-          value: acquire-lock load-keys plan scale wait-ready stake verify-consensus save-state release-lock
-        - name: ROLLCALL_POD
-          valueFrom:
-            fieldRef:
-              fieldPath: metadata.name
-        - name: ROLLCALL_HOST
-          valueFrom:
-            fieldRef:
-              fieldPath: spec.nodeName
-        - name: ROLLCALL_CLUSTER
-          valueFrom:
-            configMapKeyRef:
-              key: name
-              name: rollcall-cluster
-              optional: true
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: stake
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
-      - command:
-        - verify-consensus
-        env:
-        - name: ROLLCALL_OPERATION
-          value: scale-up
-        - name: ROLLCALL_VALIDATORS
-          value: '{{"{{"}}workflow.parameters.validators}}'
-        - name: ROLLCALL_SIGNED_TX
-          value: '{{"{{"}}workflow.parameters.signedTx}}'
-        - name: ROLLCALL_NETWORK
-          value: '{{"{{"}}workflow.parameters.network}}'
-        - name: ROLLCALL_LOCK_WAIT
-          value: '{{"{{"}}workflow.parameters.lockWait}}'
-        - name: ROLLCALL_READY_TIMEOUT
-          value: '{{"{{"}}workflow.parameters.readyTimeout}}'
-        - name: ROLLCALL_TROUBLE_AFTER
-          value: '{{"{{"}}workflow.parameters.troubleAfter}}'
-        - name: ROLLCALL_DRY_RUN
-          value: '{{"{{"}}workflow.parameters.dryRun}}'
-        - name: ROLLCALL_USER
-          value: '{{"{{"}}workflow.parameters.user}}'
-        - name: ROLLCALL_REASON
-          value: '{{"{{"}}workflow.parameters.reason}}'
-        - name: ROLLCALL_RUN_KIND
-          value: Workflow
-        - name: ROLLCALL_RUN_NAME
-          value: '{{"{{"}}workflow.name}}'
-        - name: ROLLCALL_RUN_UID
-          value: '{{"{{"}}workflow.uid}}'
-        - name: ROLLCALL_RUN_LABELS
-          value: '{{"{{"}}workflow.labels.json}}'
-        - name: ROLLCALL_OUT
-          value: /out
-        - name: ROLLCALL_ORDER
-          value: acquire-lock load-keys plan scale wait-ready stake verify-consensus save-state release-lock
-        - name: ROLLCALL_POD
-          valueFrom:
-            fieldRef:
-              fieldPath: metadata.name
-        - name: ROLLCALL_HOST
-          valueFrom:
-            fieldRef:
-              fieldPath: spec.nodeName
-        - name: ROLLCALL_CLUSTER
-          valueFrom:
-            configMapKeyRef:
-              key: name
-              name: rollcall-cluster
-              optional: true
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: verify-consensus
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
-      - command:
-        - save-state
-        env:
-        - name: ROLLCALL_OPERATION
-          value: scale-up
-        - name: ROLLCALL_VALIDATORS
-          value: '{{"{{"}}workflow.parameters.validators}}'
-        - name: ROLLCALL_SIGNED_TX
-          value: '{{"{{"}}workflow.parameters.signedTx}}'
-        - name: ROLLCALL_NETWORK
-          value: '{{"{{"}}workflow.parameters.network}}'
-        - name: ROLLCALL_LOCK_WAIT
-          value: '{{"{{"}}workflow.parameters.lockWait}}'
-        - name: ROLLCALL_READY_TIMEOUT
-          value: '{{"{{"}}workflow.parameters.readyTimeout}}'
-        - name: ROLLCALL_TROUBLE_AFTER
-          value: '{{"{{"}}workflow.parameters.troubleAfter}}'
-        - name: ROLLCALL_DRY_RUN
-          value: '{{"{{"}}workflow.parameters.dryRun}}'
-        - name: ROLLCALL_USER
-          value: '{{"{{"}}workflow.parameters.user}}'
-        - name: ROLLCALL_REASON
-          value: '{{"{{"}}workflow.parameters.reason}}'
-        - name: ROLLCALL_RUN_KIND
-          value: Workflow
-        - name: ROLLCALL_RUN_NAME
-          value: '{{"{{"}}workflow.name}}'
-        - name: ROLLCALL_RUN_UID
-          value: '{{"{{"}}workflow.uid}}'
-        - name: ROLLCALL_RUN_LABELS
-          value: '{{"{{"}}workflow.labels.json}}'
-        - name: ROLLCALL_OUT
-          value: /out
-        - name: ROLLCALL_ORDER
-          value: acquire-lock load-keys plan scale wait-ready stake verify-consensus save-state release-lock
-        - name: ROLLCALL_POD
-          valueFrom:
-            fieldRef:
-              fieldPath: metadata.name
-        - name: ROLLCALL_HOST
-          valueFrom:
-            fieldRef:
-              fieldPath: spec.nodeName
-        - name: ROLLCALL_CLUSTER
-          valueFrom:
-            configMapKeyRef:
-              key: name
-              name: rollcall-cluster
-              optional: true
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: save-state
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
-      - command:
-        - release-lock
-        env:
-        - name: ROLLCALL_OPERATION
-          value: scale-up
-        - name: ROLLCALL_VALIDATORS
-          value: '{{"{{"}}workflow.parameters.validators}}'
-        - name: ROLLCALL_SIGNED_TX
-          value: '{{"{{"}}workflow.parameters.signedTx}}'
-        - name: ROLLCALL_NETWORK
-          value: '{{"{{"}}workflow.parameters.network}}'
-        - name: ROLLCALL_LOCK_WAIT
-          value: '{{"{{"}}workflow.parameters.lockWait}}'
-        - name: ROLLCALL_READY_TIMEOUT
-          value: '{{"{{"}}workflow.parameters.readyTimeout}}'
-        - name: ROLLCALL_TROUBLE_AFTER
-          value: '{{"{{"}}workflow.parameters.troubleAfter}}'
-        - name: ROLLCALL_DRY_RUN
-          value: '{{"{{"}}workflow.parameters.dryRun}}'
-        - name: ROLLCALL_USER
-          value: '{{"{{"}}workflow.parameters.user}}'
-        - name: ROLLCALL_REASON
-          value: '{{"{{"}}workflow.parameters.reason}}'
-        - name: ROLLCALL_RUN_KIND
-          value: Workflow
-        - name: ROLLCALL_RUN_NAME
-          value: '{{"{{"}}workflow.name}}'
-        - name: ROLLCALL_RUN_UID
-          value: '{{"{{"}}workflow.uid}}'
-        - name: ROLLCALL_RUN_LABELS
-          value: '{{"{{"}}workflow.labels.json}}'
-        - name: ROLLCALL_OUT
-          value: /out
-        - name: ROLLCALL_ORDER
-          value: acquire-lock load-keys plan scale wait-ready stake verify-consensus save-state release-lock
-        - name: ROLLCALL_POD
-          valueFrom:
-            fieldRef:
-              fieldPath: metadata.name
-        - name: ROLLCALL_HOST
-          valueFrom:
-            fieldRef:
-              fieldPath: spec.nodeName
-        - name: ROLLCALL_CLUSTER
-          valueFrom:
-            configMapKeyRef:
-              key: name
-              name: rollcall-cluster
-              optional: true
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: release-lock
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
-      - args:
-        - acquire-lock
-        - load-keys
-        - plan
-        - scale
-        - wait-ready
-        - stake
-        - verify-consensus
-        - save-state
-        - release-lock
-        command:
-        - rollcall
-        - print-log
-        env:
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: main
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
+  - activeDeadlineSeconds: 86400
+    annotations:
+      workflows.argoproj.io/description: Runs the steps in order. Each reads the current state first, so a retry repeats all of them.
+    container:
+      args:
+      - acquire-lock
+      - load-keys
+      - plan
+      - scale
+      - wait-ready
+      - stake
+      - verify-consensus
+      - save-state
+      - release-lock
+      command:
+      - rollcall
+      - print-log
+      env:
+      - name: ROLLCALL_SPOOL
+        value: /spool
+      image: {{ include "rollcall.image" . | toJson }}
+      resources: {{ .Values.resources | toJson }}
+      securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
       volumeMounts:
-      - mountPath: /out
-        name: out
-      - mountPath: /etc/rollcall/clusters
-        name: clusters
-        readOnly: true
-      - mountPath: /etc/rollcall/ca
-        name: ca
-        readOnly: true
       - mountPath: /spool
         name: spool
+      {{- with .Values.image.pullPolicy }}
+      imagePullPolicy: {{ toJson . }}
+      {{- end }}
+    inputs:
+      parameters:
+      - name: validators
+      - default: ""
+        name: signedTx
+      - default: ""
+        name: network
+      - default: 10m
+        name: lockWait
+      - default: 10m
+        name: readyTimeout
+      - default: 45s
+        name: troubleAfter
+      - default: "false"
+        name: dryRun
+      - default: ""
+        name: user
+      - default: ""
+        name: reason
+    metadata:
+      annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","sidecar.istio.io/inject":"false"}`) .Values.podAnnotations) }}
+      labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall","rollcall.dev/operation":"scale-up"}`)) }}
     name: scale-up
     outputs:
       parameters:
       - globalName: result
         name: result
-        value: ""
+        valueFrom:
+          default: the pod ended without a result
+          path: /spool/result
       - globalName: proof
         name: proof
         valueFrom:
           default: none
           path: /spool/proof
+      - globalName: report
+        name: report
+        valueFrom:
+          default: '{"phase":"Failed","message":"the pod ended without a result"}'
+          path: /spool/report
+    podSpecPatch: |
+      enableServiceLinks: false
+      automountServiceAccountToken: true
+      terminationGracePeriodSeconds: 30
+      initContainers:
+        - name: init
+          securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+          resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
+      containers:
+        - name: wait
+          securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+          resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
     retryStrategy:
       backoff:
         duration: 2s
         factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
+      expression: '!(lastRetry.message matches ''^main: Error [(]exit code [1-8][)]: '')'
       limit: "2"
       retryPolicy: Always
+    securityContext: {{ include "rollcall.podSecurity" (list . (fromYaml `{"fsGroup":65532,"runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}`)) }}
+    serviceAccountName: rollcall
+    sidecars:
+    - command:
+      - acquire-lock
+      env:
+      - name: ROLLCALL_OPERATION
+        value: scale-up
+      - name: ROLLCALL_VALIDATORS
+        value: '{{"{{"}}inputs.parameters.validators}}'
+      - name: ROLLCALL_SIGNED_TX
+        value: '{{"{{"}}inputs.parameters.signedTx}}'
+      - name: ROLLCALL_NETWORK
+        value: '{{"{{"}}inputs.parameters.network}}'
+      - name: ROLLCALL_LOCK_WAIT
+        value: '{{"{{"}}inputs.parameters.lockWait}}'
+      - name: ROLLCALL_READY_TIMEOUT
+        value: '{{"{{"}}inputs.parameters.readyTimeout}}'
+      - name: ROLLCALL_TROUBLE_AFTER
+        value: '{{"{{"}}inputs.parameters.troubleAfter}}'
+      - name: ROLLCALL_DRY_RUN
+        value: '{{"{{"}}inputs.parameters.dryRun}}'
+      - name: ROLLCALL_USER
+        value: '{{"{{"}}inputs.parameters.user}}'
+      - name: ROLLCALL_REASON
+        value: '{{"{{"}}inputs.parameters.reason}}'
+      - name: ROLLCALL_ORDER
+        value: acquire-lock load-keys plan scale wait-ready stake verify-consensus save-state release-lock
+      - name: ROLLCALL_RUN_KIND
+        value: Workflow
+      - name: ROLLCALL_RUN_NAME
+        value: '{{"{{"}}workflow.name}}'
+      - name: ROLLCALL_RUN_UID
+        value: '{{"{{"}}workflow.uid}}'
+      - name: ROLLCALL_RUN_NODE
+        value: '{{"{{"}}node.name}}'
+      - name: ROLLCALL_RUN_LABELS
+        value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_POD
+        valueFrom:
+          fieldRef:
+            fieldPath: metadata.name
+      - name: ROLLCALL_HOST
+        valueFrom:
+          fieldRef:
+            fieldPath: spec.nodeName
+      - name: ROLLCALL_CLUSTER
+        valueFrom:
+          configMapKeyRef:
+            key: name
+            name: rollcall-cluster
+            optional: true
+      - name: ROLLCALL_SPOOL
+        value: /spool
+      - name: ROLLCALL_OUT
+        value: /spool/out
+      envFrom:
+      - configMapRef:
+          name: rollcall-settings
+          optional: true
+      - secretRef:
+          name: rollcall-settings
+          optional: true
+      image: {{ include "rollcall.image" . | toJson }}
+      name: acquire-lock
+      resources: {{ .Values.resources | toJson }}
+      securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
+      volumeMounts:
+      - mountPath: /spool
+        name: spool
+      - mountPath: /etc/rollcall/clusters
+        name: clusters
+        readOnly: true
+      - mountPath: /etc/rollcall/ca
+        name: ca
+        readOnly: true
+      {{- with .Values.image.pullPolicy }}
+      imagePullPolicy: {{ toJson . }}
+      {{- end }}
+    - command:
+      - load-keys
+      env:
+      - name: ROLLCALL_OPERATION
+        value: scale-up
+      - name: ROLLCALL_VALIDATORS
+        value: '{{"{{"}}inputs.parameters.validators}}'
+      - name: ROLLCALL_SIGNED_TX
+        value: '{{"{{"}}inputs.parameters.signedTx}}'
+      - name: ROLLCALL_NETWORK
+        value: '{{"{{"}}inputs.parameters.network}}'
+      - name: ROLLCALL_LOCK_WAIT
+        value: '{{"{{"}}inputs.parameters.lockWait}}'
+      - name: ROLLCALL_READY_TIMEOUT
+        value: '{{"{{"}}inputs.parameters.readyTimeout}}'
+      - name: ROLLCALL_TROUBLE_AFTER
+        value: '{{"{{"}}inputs.parameters.troubleAfter}}'
+      - name: ROLLCALL_DRY_RUN
+        value: '{{"{{"}}inputs.parameters.dryRun}}'
+      - name: ROLLCALL_USER
+        value: '{{"{{"}}inputs.parameters.user}}'
+      - name: ROLLCALL_REASON
+        value: '{{"{{"}}inputs.parameters.reason}}'
+      - name: ROLLCALL_ORDER
+        value: acquire-lock load-keys plan scale wait-ready stake verify-consensus save-state release-lock
+      - name: ROLLCALL_RUN_KIND
+        value: Workflow
+      - name: ROLLCALL_RUN_NAME
+        value: '{{"{{"}}workflow.name}}'
+      - name: ROLLCALL_RUN_UID
+        value: '{{"{{"}}workflow.uid}}'
+      - name: ROLLCALL_RUN_NODE
+        value: '{{"{{"}}node.name}}'
+      - name: ROLLCALL_RUN_LABELS
+        value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_POD
+        valueFrom:
+          fieldRef:
+            fieldPath: metadata.name
+      - name: ROLLCALL_HOST
+        valueFrom:
+          fieldRef:
+            fieldPath: spec.nodeName
+      - name: ROLLCALL_CLUSTER
+        valueFrom:
+          configMapKeyRef:
+            key: name
+            name: rollcall-cluster
+            optional: true
+      - name: ROLLCALL_SPOOL
+        value: /spool
+      - name: ROLLCALL_OUT
+        value: /spool/out
+      envFrom:
+      - configMapRef:
+          name: rollcall-settings
+          optional: true
+      - secretRef:
+          name: rollcall-settings
+          optional: true
+      image: {{ include "rollcall.image" . | toJson }}
+      name: load-keys
+      resources: {{ .Values.resources | toJson }}
+      securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
+      volumeMounts:
+      - mountPath: /spool
+        name: spool
+      - mountPath: /etc/rollcall/clusters
+        name: clusters
+        readOnly: true
+      - mountPath: /etc/rollcall/ca
+        name: ca
+        readOnly: true
+      {{- with .Values.image.pullPolicy }}
+      imagePullPolicy: {{ toJson . }}
+      {{- end }}
+    - command:
+      - plan
+      env:
+      - name: ROLLCALL_OPERATION
+        value: scale-up
+      - name: ROLLCALL_VALIDATORS
+        value: '{{"{{"}}inputs.parameters.validators}}'
+      - name: ROLLCALL_SIGNED_TX
+        value: '{{"{{"}}inputs.parameters.signedTx}}'
+      - name: ROLLCALL_NETWORK
+        value: '{{"{{"}}inputs.parameters.network}}'
+      - name: ROLLCALL_LOCK_WAIT
+        value: '{{"{{"}}inputs.parameters.lockWait}}'
+      - name: ROLLCALL_READY_TIMEOUT
+        value: '{{"{{"}}inputs.parameters.readyTimeout}}'
+      - name: ROLLCALL_TROUBLE_AFTER
+        value: '{{"{{"}}inputs.parameters.troubleAfter}}'
+      - name: ROLLCALL_DRY_RUN
+        value: '{{"{{"}}inputs.parameters.dryRun}}'
+      - name: ROLLCALL_USER
+        value: '{{"{{"}}inputs.parameters.user}}'
+      - name: ROLLCALL_REASON
+        value: '{{"{{"}}inputs.parameters.reason}}'
+      - name: ROLLCALL_ORDER
+        value: acquire-lock load-keys plan scale wait-ready stake verify-consensus save-state release-lock
+      - name: ROLLCALL_RUN_KIND
+        value: Workflow
+      - name: ROLLCALL_RUN_NAME
+        value: '{{"{{"}}workflow.name}}'
+      - name: ROLLCALL_RUN_UID
+        value: '{{"{{"}}workflow.uid}}'
+      - name: ROLLCALL_RUN_NODE
+        value: '{{"{{"}}node.name}}'
+      - name: ROLLCALL_RUN_LABELS
+        value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_POD
+        valueFrom:
+          fieldRef:
+            fieldPath: metadata.name
+      - name: ROLLCALL_HOST
+        valueFrom:
+          fieldRef:
+            fieldPath: spec.nodeName
+      - name: ROLLCALL_CLUSTER
+        valueFrom:
+          configMapKeyRef:
+            key: name
+            name: rollcall-cluster
+            optional: true
+      - name: ROLLCALL_SPOOL
+        value: /spool
+      - name: ROLLCALL_OUT
+        value: /spool/out
+      envFrom:
+      - configMapRef:
+          name: rollcall-settings
+          optional: true
+      - secretRef:
+          name: rollcall-settings
+          optional: true
+      image: {{ include "rollcall.image" . | toJson }}
+      name: plan
+      resources: {{ .Values.resources | toJson }}
+      securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
+      volumeMounts:
+      - mountPath: /spool
+        name: spool
+      - mountPath: /etc/rollcall/clusters
+        name: clusters
+        readOnly: true
+      - mountPath: /etc/rollcall/ca
+        name: ca
+        readOnly: true
+      {{- with .Values.image.pullPolicy }}
+      imagePullPolicy: {{ toJson . }}
+      {{- end }}
+    - command:
+      - scale
+      env:
+      - name: ROLLCALL_OPERATION
+        value: scale-up
+      - name: ROLLCALL_VALIDATORS
+        value: '{{"{{"}}inputs.parameters.validators}}'
+      - name: ROLLCALL_SIGNED_TX
+        value: '{{"{{"}}inputs.parameters.signedTx}}'
+      - name: ROLLCALL_NETWORK
+        value: '{{"{{"}}inputs.parameters.network}}'
+      - name: ROLLCALL_LOCK_WAIT
+        value: '{{"{{"}}inputs.parameters.lockWait}}'
+      - name: ROLLCALL_READY_TIMEOUT
+        value: '{{"{{"}}inputs.parameters.readyTimeout}}'
+      - name: ROLLCALL_TROUBLE_AFTER
+        value: '{{"{{"}}inputs.parameters.troubleAfter}}'
+      - name: ROLLCALL_DRY_RUN
+        value: '{{"{{"}}inputs.parameters.dryRun}}'
+      - name: ROLLCALL_USER
+        value: '{{"{{"}}inputs.parameters.user}}'
+      - name: ROLLCALL_REASON
+        value: '{{"{{"}}inputs.parameters.reason}}'
+      - name: ROLLCALL_ORDER
+        value: acquire-lock load-keys plan scale wait-ready stake verify-consensus save-state release-lock
+      - name: ROLLCALL_RUN_KIND
+        value: Workflow
+      - name: ROLLCALL_RUN_NAME
+        value: '{{"{{"}}workflow.name}}'
+      - name: ROLLCALL_RUN_UID
+        value: '{{"{{"}}workflow.uid}}'
+      - name: ROLLCALL_RUN_NODE
+        value: '{{"{{"}}node.name}}'
+      - name: ROLLCALL_RUN_LABELS
+        value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_POD
+        valueFrom:
+          fieldRef:
+            fieldPath: metadata.name
+      - name: ROLLCALL_HOST
+        valueFrom:
+          fieldRef:
+            fieldPath: spec.nodeName
+      - name: ROLLCALL_CLUSTER
+        valueFrom:
+          configMapKeyRef:
+            key: name
+            name: rollcall-cluster
+            optional: true
+      - name: ROLLCALL_SPOOL
+        value: /spool
+      - name: ROLLCALL_OUT
+        value: /spool/out
+      envFrom:
+      - configMapRef:
+          name: rollcall-settings
+          optional: true
+      - secretRef:
+          name: rollcall-settings
+          optional: true
+      image: {{ include "rollcall.image" . | toJson }}
+      name: scale
+      resources: {{ .Values.resources | toJson }}
+      securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
+      volumeMounts:
+      - mountPath: /spool
+        name: spool
+      - mountPath: /etc/rollcall/clusters
+        name: clusters
+        readOnly: true
+      - mountPath: /etc/rollcall/ca
+        name: ca
+        readOnly: true
+      {{- with .Values.image.pullPolicy }}
+      imagePullPolicy: {{ toJson . }}
+      {{- end }}
+    - command:
+      - wait-ready
+      env:
+      - name: ROLLCALL_OPERATION
+        value: scale-up
+      - name: ROLLCALL_VALIDATORS
+        value: '{{"{{"}}inputs.parameters.validators}}'
+      - name: ROLLCALL_SIGNED_TX
+        value: '{{"{{"}}inputs.parameters.signedTx}}'
+      - name: ROLLCALL_NETWORK
+        value: '{{"{{"}}inputs.parameters.network}}'
+      - name: ROLLCALL_LOCK_WAIT
+        value: '{{"{{"}}inputs.parameters.lockWait}}'
+      - name: ROLLCALL_READY_TIMEOUT
+        value: '{{"{{"}}inputs.parameters.readyTimeout}}'
+      - name: ROLLCALL_TROUBLE_AFTER
+        value: '{{"{{"}}inputs.parameters.troubleAfter}}'
+      - name: ROLLCALL_DRY_RUN
+        value: '{{"{{"}}inputs.parameters.dryRun}}'
+      - name: ROLLCALL_USER
+        value: '{{"{{"}}inputs.parameters.user}}'
+      - name: ROLLCALL_REASON
+        value: '{{"{{"}}inputs.parameters.reason}}'
+      - name: ROLLCALL_ORDER
+        value: acquire-lock load-keys plan scale wait-ready stake verify-consensus save-state release-lock
+      - name: ROLLCALL_RUN_KIND
+        value: Workflow
+      - name: ROLLCALL_RUN_NAME
+        value: '{{"{{"}}workflow.name}}'
+      - name: ROLLCALL_RUN_UID
+        value: '{{"{{"}}workflow.uid}}'
+      - name: ROLLCALL_RUN_NODE
+        value: '{{"{{"}}node.name}}'
+      - name: ROLLCALL_RUN_LABELS
+        value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_POD
+        valueFrom:
+          fieldRef:
+            fieldPath: metadata.name
+      - name: ROLLCALL_HOST
+        valueFrom:
+          fieldRef:
+            fieldPath: spec.nodeName
+      - name: ROLLCALL_CLUSTER
+        valueFrom:
+          configMapKeyRef:
+            key: name
+            name: rollcall-cluster
+            optional: true
+      - name: ROLLCALL_SPOOL
+        value: /spool
+      - name: ROLLCALL_OUT
+        value: /spool/out
+      envFrom:
+      - configMapRef:
+          name: rollcall-settings
+          optional: true
+      - secretRef:
+          name: rollcall-settings
+          optional: true
+      image: {{ include "rollcall.image" . | toJson }}
+      name: wait-ready
+      resources: {{ .Values.resources | toJson }}
+      securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
+      volumeMounts:
+      - mountPath: /spool
+        name: spool
+      - mountPath: /etc/rollcall/clusters
+        name: clusters
+        readOnly: true
+      - mountPath: /etc/rollcall/ca
+        name: ca
+        readOnly: true
+      {{- with .Values.image.pullPolicy }}
+      imagePullPolicy: {{ toJson . }}
+      {{- end }}
+    - command:
+      - stake
+      env:
+      - name: ROLLCALL_OPERATION
+        value: scale-up
+      - name: ROLLCALL_VALIDATORS
+        value: '{{"{{"}}inputs.parameters.validators}}'
+      - name: ROLLCALL_SIGNED_TX
+        value: '{{"{{"}}inputs.parameters.signedTx}}'
+      - name: ROLLCALL_NETWORK
+        value: '{{"{{"}}inputs.parameters.network}}'
+      - name: ROLLCALL_LOCK_WAIT
+        value: '{{"{{"}}inputs.parameters.lockWait}}'
+      - name: ROLLCALL_READY_TIMEOUT
+        value: '{{"{{"}}inputs.parameters.readyTimeout}}'
+      - name: ROLLCALL_TROUBLE_AFTER
+        value: '{{"{{"}}inputs.parameters.troubleAfter}}'
+      - name: ROLLCALL_DRY_RUN
+        value: '{{"{{"}}inputs.parameters.dryRun}}'
+      - name: ROLLCALL_USER
+        value: '{{"{{"}}inputs.parameters.user}}'
+      - name: ROLLCALL_REASON
+        value: '{{"{{"}}inputs.parameters.reason}}'
+      - name: ROLLCALL_ORDER
+        value: acquire-lock load-keys plan scale wait-ready stake verify-consensus save-state release-lock
+      - name: ROLLCALL_RUN_KIND
+        value: Workflow
+      - name: ROLLCALL_RUN_NAME
+        value: '{{"{{"}}workflow.name}}'
+      - name: ROLLCALL_RUN_UID
+        value: '{{"{{"}}workflow.uid}}'
+      - name: ROLLCALL_RUN_NODE
+        value: '{{"{{"}}node.name}}'
+      - name: ROLLCALL_RUN_LABELS
+        value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_POD
+        valueFrom:
+          fieldRef:
+            fieldPath: metadata.name
+      - name: ROLLCALL_HOST
+        valueFrom:
+          fieldRef:
+            fieldPath: spec.nodeName
+      - name: ROLLCALL_CLUSTER
+        valueFrom:
+          configMapKeyRef:
+            key: name
+            name: rollcall-cluster
+            optional: true
+      - name: ROLLCALL_SPOOL
+        value: /spool
+      - name: ROLLCALL_OUT
+        value: /spool/out
+      envFrom:
+      - configMapRef:
+          name: rollcall-settings
+          optional: true
+      - secretRef:
+          name: rollcall-settings
+          optional: true
+      image: {{ include "rollcall.image" . | toJson }}
+      name: stake
+      resources: {{ .Values.resources | toJson }}
+      securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
+      volumeMounts:
+      - mountPath: /spool
+        name: spool
+      - mountPath: /etc/rollcall/clusters
+        name: clusters
+        readOnly: true
+      - mountPath: /etc/rollcall/ca
+        name: ca
+        readOnly: true
+      {{- with .Values.image.pullPolicy }}
+      imagePullPolicy: {{ toJson . }}
+      {{- end }}
+    - command:
+      - verify-consensus
+      env:
+      - name: ROLLCALL_OPERATION
+        value: scale-up
+      - name: ROLLCALL_VALIDATORS
+        value: '{{"{{"}}inputs.parameters.validators}}'
+      - name: ROLLCALL_SIGNED_TX
+        value: '{{"{{"}}inputs.parameters.signedTx}}'
+      - name: ROLLCALL_NETWORK
+        value: '{{"{{"}}inputs.parameters.network}}'
+      - name: ROLLCALL_LOCK_WAIT
+        value: '{{"{{"}}inputs.parameters.lockWait}}'
+      - name: ROLLCALL_READY_TIMEOUT
+        value: '{{"{{"}}inputs.parameters.readyTimeout}}'
+      - name: ROLLCALL_TROUBLE_AFTER
+        value: '{{"{{"}}inputs.parameters.troubleAfter}}'
+      - name: ROLLCALL_DRY_RUN
+        value: '{{"{{"}}inputs.parameters.dryRun}}'
+      - name: ROLLCALL_USER
+        value: '{{"{{"}}inputs.parameters.user}}'
+      - name: ROLLCALL_REASON
+        value: '{{"{{"}}inputs.parameters.reason}}'
+      - name: ROLLCALL_ORDER
+        value: acquire-lock load-keys plan scale wait-ready stake verify-consensus save-state release-lock
+      - name: ROLLCALL_RUN_KIND
+        value: Workflow
+      - name: ROLLCALL_RUN_NAME
+        value: '{{"{{"}}workflow.name}}'
+      - name: ROLLCALL_RUN_UID
+        value: '{{"{{"}}workflow.uid}}'
+      - name: ROLLCALL_RUN_NODE
+        value: '{{"{{"}}node.name}}'
+      - name: ROLLCALL_RUN_LABELS
+        value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_POD
+        valueFrom:
+          fieldRef:
+            fieldPath: metadata.name
+      - name: ROLLCALL_HOST
+        valueFrom:
+          fieldRef:
+            fieldPath: spec.nodeName
+      - name: ROLLCALL_CLUSTER
+        valueFrom:
+          configMapKeyRef:
+            key: name
+            name: rollcall-cluster
+            optional: true
+      - name: ROLLCALL_SPOOL
+        value: /spool
+      - name: ROLLCALL_OUT
+        value: /spool/out
+      envFrom:
+      - configMapRef:
+          name: rollcall-settings
+          optional: true
+      - secretRef:
+          name: rollcall-settings
+          optional: true
+      image: {{ include "rollcall.image" . | toJson }}
+      name: verify-consensus
+      resources: {{ .Values.resources | toJson }}
+      securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
+      volumeMounts:
+      - mountPath: /spool
+        name: spool
+      - mountPath: /etc/rollcall/clusters
+        name: clusters
+        readOnly: true
+      - mountPath: /etc/rollcall/ca
+        name: ca
+        readOnly: true
+      {{- with .Values.image.pullPolicy }}
+      imagePullPolicy: {{ toJson . }}
+      {{- end }}
+    - command:
+      - save-state
+      env:
+      - name: ROLLCALL_OPERATION
+        value: scale-up
+      - name: ROLLCALL_VALIDATORS
+        value: '{{"{{"}}inputs.parameters.validators}}'
+      - name: ROLLCALL_SIGNED_TX
+        value: '{{"{{"}}inputs.parameters.signedTx}}'
+      - name: ROLLCALL_NETWORK
+        value: '{{"{{"}}inputs.parameters.network}}'
+      - name: ROLLCALL_LOCK_WAIT
+        value: '{{"{{"}}inputs.parameters.lockWait}}'
+      - name: ROLLCALL_READY_TIMEOUT
+        value: '{{"{{"}}inputs.parameters.readyTimeout}}'
+      - name: ROLLCALL_TROUBLE_AFTER
+        value: '{{"{{"}}inputs.parameters.troubleAfter}}'
+      - name: ROLLCALL_DRY_RUN
+        value: '{{"{{"}}inputs.parameters.dryRun}}'
+      - name: ROLLCALL_USER
+        value: '{{"{{"}}inputs.parameters.user}}'
+      - name: ROLLCALL_REASON
+        value: '{{"{{"}}inputs.parameters.reason}}'
+      - name: ROLLCALL_ORDER
+        value: acquire-lock load-keys plan scale wait-ready stake verify-consensus save-state release-lock
+      - name: ROLLCALL_RUN_KIND
+        value: Workflow
+      - name: ROLLCALL_RUN_NAME
+        value: '{{"{{"}}workflow.name}}'
+      - name: ROLLCALL_RUN_UID
+        value: '{{"{{"}}workflow.uid}}'
+      - name: ROLLCALL_RUN_NODE
+        value: '{{"{{"}}node.name}}'
+      - name: ROLLCALL_RUN_LABELS
+        value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_POD
+        valueFrom:
+          fieldRef:
+            fieldPath: metadata.name
+      - name: ROLLCALL_HOST
+        valueFrom:
+          fieldRef:
+            fieldPath: spec.nodeName
+      - name: ROLLCALL_CLUSTER
+        valueFrom:
+          configMapKeyRef:
+            key: name
+            name: rollcall-cluster
+            optional: true
+      - name: ROLLCALL_SPOOL
+        value: /spool
+      - name: ROLLCALL_OUT
+        value: /spool/out
+      envFrom:
+      - configMapRef:
+          name: rollcall-settings
+          optional: true
+      - secretRef:
+          name: rollcall-settings
+          optional: true
+      image: {{ include "rollcall.image" . | toJson }}
+      name: save-state
+      resources: {{ .Values.resources | toJson }}
+      securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
+      volumeMounts:
+      - mountPath: /spool
+        name: spool
+      - mountPath: /etc/rollcall/clusters
+        name: clusters
+        readOnly: true
+      - mountPath: /etc/rollcall/ca
+        name: ca
+        readOnly: true
+      {{- with .Values.image.pullPolicy }}
+      imagePullPolicy: {{ toJson . }}
+      {{- end }}
+    - command:
+      - release-lock
+      env:
+      - name: ROLLCALL_OPERATION
+        value: scale-up
+      - name: ROLLCALL_VALIDATORS
+        value: '{{"{{"}}inputs.parameters.validators}}'
+      - name: ROLLCALL_SIGNED_TX
+        value: '{{"{{"}}inputs.parameters.signedTx}}'
+      - name: ROLLCALL_NETWORK
+        value: '{{"{{"}}inputs.parameters.network}}'
+      - name: ROLLCALL_LOCK_WAIT
+        value: '{{"{{"}}inputs.parameters.lockWait}}'
+      - name: ROLLCALL_READY_TIMEOUT
+        value: '{{"{{"}}inputs.parameters.readyTimeout}}'
+      - name: ROLLCALL_TROUBLE_AFTER
+        value: '{{"{{"}}inputs.parameters.troubleAfter}}'
+      - name: ROLLCALL_DRY_RUN
+        value: '{{"{{"}}inputs.parameters.dryRun}}'
+      - name: ROLLCALL_USER
+        value: '{{"{{"}}inputs.parameters.user}}'
+      - name: ROLLCALL_REASON
+        value: '{{"{{"}}inputs.parameters.reason}}'
+      - name: ROLLCALL_ORDER
+        value: acquire-lock load-keys plan scale wait-ready stake verify-consensus save-state release-lock
+      - name: ROLLCALL_RUN_KIND
+        value: Workflow
+      - name: ROLLCALL_RUN_NAME
+        value: '{{"{{"}}workflow.name}}'
+      - name: ROLLCALL_RUN_UID
+        value: '{{"{{"}}workflow.uid}}'
+      - name: ROLLCALL_RUN_NODE
+        value: '{{"{{"}}node.name}}'
+      - name: ROLLCALL_RUN_LABELS
+        value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_POD
+        valueFrom:
+          fieldRef:
+            fieldPath: metadata.name
+      - name: ROLLCALL_HOST
+        valueFrom:
+          fieldRef:
+            fieldPath: spec.nodeName
+      - name: ROLLCALL_CLUSTER
+        valueFrom:
+          configMapKeyRef:
+            key: name
+            name: rollcall-cluster
+            optional: true
+      - name: ROLLCALL_SPOOL
+        value: /spool
+      - name: ROLLCALL_OUT
+        value: /spool/out
+      envFrom:
+      - configMapRef:
+          name: rollcall-settings
+          optional: true
+      - secretRef:
+          name: rollcall-settings
+          optional: true
+      image: {{ include "rollcall.image" . | toJson }}
+      name: release-lock
+      resources: {{ .Values.resources | toJson }}
+      securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
+      volumeMounts:
+      - mountPath: /spool
+        name: spool
+      - mountPath: /etc/rollcall/clusters
+        name: clusters
+        readOnly: true
+      - mountPath: /etc/rollcall/ca
+        name: ca
+        readOnly: true
+      {{- with .Values.image.pullPolicy }}
+      imagePullPolicy: {{ toJson . }}
+      {{- end }}
     volumes:
     - emptyDir:
         medium: Memory
-        sizeLimit: 1Mi
-      name: out
+        sizeLimit: 2Mi
+      name: spool
     - name: clusters
       secret:
         optional: true
@@ -2330,284 +2870,52 @@ spec:
         name: rollcall-ca
         optional: true
       name: ca
-    - emptyDir:
-        medium: Memory
-        sizeLimit: 1Mi
-      name: spool
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
   - annotations:
-      workflows.argoproj.io/description: Reports the result, and releases the lock of a run that was killed. Other runs release the lock themselves.
-    name: end
-    outputs:
+      workflows.argoproj.io/description: Runs the template scale-up with the Workflow's parameters.
+    inputs:
       parameters:
-      - globalName: result
-        name: result
-        valueFrom:
-          default: see the messages of the steps
-          expression: |
-            let decoded = fromJSON(fromBase64('{{"{{"}}=toBase64(workflow.failures)}}'));
-            let nodes = (type(decoded) == 'string' ? fromJSON(decoded) : decoded) ?? [];
-            let failed = sortBy(filter(nodes, .templateName != 'release-lock'), string(.finishedAt));
-            let cause = findLast(failed, .message matches '^[^{]*exit code [1-8][)]: [{]') ?? findLast(failed, .displayName matches '[(][0-9]+[)]$');
-            '{{"{{"}}=workflow.status}}' == 'Succeeded' ? 'succeeded' :
-            !(cause.message matches '^[^{]*[)]: [{]"exitCode":[1-9]') ? cause.message :
-            (let report = fromJSON(cause.message[indexOf(cause.message, '{'):]);
-            report.message endsWith ' ...' && report.next != nil ? report.message + '; ' + report.next : report.message)
+      - name: validators
+      - default: ""
+        name: signedTx
+      - default: ""
+        name: network
+      - default: 10m
+        name: lockWait
+      - default: 10m
+        name: readyTimeout
+      - default: 45s
+        name: troubleAfter
+      - default: "false"
+        name: dryRun
+      - default: ""
+        name: user
+      - default: ""
+        name: reason
+    name: submit
     steps:
-    - - continueOn:
-          error: true
-          failed: true
-        name: release-lock
-        template: release-lock
-        when: '{{"{{"}}=workflow.status != ''Succeeded'' && (!(workflow.failures matches ''exit code [1-8][)]: [{]'') || workflow.failures matches ''release-lock[(]'')}}'
-  - annotations:
-      workflows.argoproj.io/description: Releases the lock if this run still holds it, and records the failure.
-    containerSet:
-      containers:
-      - command:
-        - release-lock
-        env:
-        - name: ROLLCALL_OPERATION
-          value: scale-up
-        - name: ROLLCALL_NETWORK
-          value: '{{"{{"}}workflow.parameters.network}}'
-        - name: ROLLCALL_USER
-          value: '{{"{{"}}workflow.parameters.user}}'
-        - name: ROLLCALL_RUN_KIND
-          value: Workflow
-        - name: ROLLCALL_RUN_NAME
-          value: '{{"{{"}}workflow.name}}'
-        - name: ROLLCALL_RUN_UID
-          value: '{{"{{"}}workflow.uid}}'
-        - name: ROLLCALL_RUN_LABELS
-          value: '{{"{{"}}workflow.labels.json}}'
-        - name: ROLLCALL_POD
-          valueFrom:
-            fieldRef:
-              fieldPath: metadata.name
-        - name: ROLLCALL_HOST
-          valueFrom:
-            fieldRef:
-              fieldPath: spec.nodeName
-        - name: ROLLCALL_CLUSTER
-          valueFrom:
-            configMapKeyRef:
-              key: name
-              name: rollcall-cluster
-              optional: true
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: release-lock
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
-      - args:
-        - release-lock
-        command:
-        - rollcall
-        - print-log
-        env:
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: main
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
-      volumeMounts:
-      - mountPath: /out
-        name: out
-      - mountPath: /etc/rollcall/clusters
-        name: clusters
-        readOnly: true
-      - mountPath: /etc/rollcall/ca
-        name: ca
-        readOnly: true
-      - mountPath: /spool
-        name: spool
-    name: release-lock
-    retryStrategy:
-      backoff:
-        duration: 2s
-        factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
-      limit: "2"
-      retryPolicy: Always
-    volumes:
-    - emptyDir:
-        medium: Memory
-        sizeLimit: 1Mi
-      name: out
-    - name: clusters
-      secret:
-        optional: true
-        secretName: rollcall-clusters
-    - configMap:
-        name: rollcall-ca
-        optional: true
-      name: ca
-    - emptyDir:
-        medium: Memory
-        sizeLimit: 1Mi
-      name: spool
-    {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
-  - annotations:
-      workflows.argoproj.io/description: Runs the same steps in one container, which starts sooner.
-    containerSet:
-      containers:
-      - command:
-        - run
-        env:
-        - name: ROLLCALL_OPERATION
-          value: scale-up
-        - name: ROLLCALL_VALIDATORS
-          value: '{{"{{"}}workflow.parameters.validators}}'
-        - name: ROLLCALL_SIGNED_TX
-          value: '{{"{{"}}workflow.parameters.signedTx}}'
-        - name: ROLLCALL_NETWORK
-          value: '{{"{{"}}workflow.parameters.network}}'
-        - name: ROLLCALL_LOCK_WAIT
-          value: '{{"{{"}}workflow.parameters.lockWait}}'
-        - name: ROLLCALL_READY_TIMEOUT
-          value: '{{"{{"}}workflow.parameters.readyTimeout}}'
-        - name: ROLLCALL_TROUBLE_AFTER
-          value: '{{"{{"}}workflow.parameters.troubleAfter}}'
-        - name: ROLLCALL_DRY_RUN
-          value: '{{"{{"}}workflow.parameters.dryRun}}'
-        - name: ROLLCALL_USER
-          value: '{{"{{"}}workflow.parameters.user}}'
-        - name: ROLLCALL_REASON
-          value: '{{"{{"}}workflow.parameters.reason}}'
-        - name: ROLLCALL_RUN_KIND
-          value: Workflow
-        - name: ROLLCALL_RUN_NAME
-          value: '{{"{{"}}workflow.name}}'
-        - name: ROLLCALL_RUN_UID
-          value: '{{"{{"}}workflow.uid}}'
-        - name: ROLLCALL_RUN_LABELS
-          value: '{{"{{"}}workflow.labels.json}}'
-        - name: ROLLCALL_OUT
-          value: /out
-        - name: ROLLCALL_ORDER
-          value: acquire-lock load-keys plan scale wait-ready stake verify-consensus save-state release-lock
-        - name: ROLLCALL_POD
-          valueFrom:
-            fieldRef:
-              fieldPath: metadata.name
-        - name: ROLLCALL_HOST
-          valueFrom:
-            fieldRef:
-              fieldPath: spec.nodeName
-        - name: ROLLCALL_CLUSTER
-          valueFrom:
-            configMapKeyRef:
-              key: name
-              name: rollcall-cluster
-              optional: true
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
+    - - arguments:
+          parameters:
+          - name: validators
+            value: '{{"{{"}}inputs.parameters.validators}}'
+          - name: signedTx
+            value: '{{"{{"}}inputs.parameters.signedTx}}'
+          - name: network
+            value: '{{"{{"}}inputs.parameters.network}}'
+          - name: lockWait
+            value: '{{"{{"}}inputs.parameters.lockWait}}'
+          - name: readyTimeout
+            value: '{{"{{"}}inputs.parameters.readyTimeout}}'
+          - name: troubleAfter
+            value: '{{"{{"}}inputs.parameters.troubleAfter}}'
+          - name: dryRun
+            value: '{{"{{"}}inputs.parameters.dryRun}}'
+          - name: user
+            value: '{{"{{"}}inputs.parameters.user}}'
+          - name: reason
+            value: '{{"{{"}}inputs.parameters.reason}}'
         name: run
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
-      - args:
-        - run
-        command:
-        - rollcall
-        - print-log
-        env:
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: main
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
-      volumeMounts:
-      - mountPath: /out
-        name: out
-      - mountPath: /etc/rollcall/clusters
-        name: clusters
-        readOnly: true
-      - mountPath: /etc/rollcall/ca
-        name: ca
-        readOnly: true
-      - mountPath: /spool
-        name: spool
-    name: one-container
-    outputs:
-      parameters:
-      - globalName: result
-        name: result
-        value: ""
-      - globalName: proof
-        name: proof
-        valueFrom:
-          default: none
-          path: /spool/proof
-    retryStrategy:
-      backoff:
-        duration: 2s
-        factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
-      limit: "2"
-      retryPolicy: Always
-    volumes:
-    - emptyDir:
-        medium: Memory
-        sizeLimit: 1Mi
-      name: out
-    - name: clusters
-      secret:
-        optional: true
-        secretName: rollcall-clusters
-    - configMap:
-        name: rollcall-ca
-        optional: true
-      name: ca
-    - emptyDir:
-        medium: Memory
-        sizeLimit: 1Mi
-      name: spool
-    {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
+        template: scale-up
   ttlStrategy:
     secondsAfterCompletion: 86400
   workflowMetadata:
@@ -2676,7 +2984,7 @@ spec:
   artifactRepositoryRef:
     configMap: rollcall-artifacts
     key: none
-  entrypoint: scale-down
+  entrypoint: submit
   metrics:
     prometheus:
     - help: Duration of a Rollcall run in seconds, by operation and by how it ended.
@@ -2698,698 +3006,807 @@ spec:
       - key: status
         value: '{{"{{"}}workflow.status}}'
       name: rollcall_run_duration_seconds
-  onExit: end
-  podMetadata:
-    annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","sidecar.istio.io/inject":"false"}`) .Values.podAnnotations) }}
-    labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall","rollcall.dev/operation":"scale-down"}`)) }}
-  podSpecPatch: |
-    enableServiceLinks: false
-    automountServiceAccountToken: true
-    terminationGracePeriodSeconds: 30
-    initContainers:
-      - name: init
-        securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
-        resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
-    containers:
-      - name: wait
-        securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
-        resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
-  securityContext: {{ include "rollcall.podSecurity" (list . (fromYaml `{"fsGroup":65532,"runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}`)) }}
-  serviceAccountName: rollcall
   templates:
-  - annotations:
-      workflows.argoproj.io/description: |
-        Runs the steps in order, each in its own container.
-        Each step reads the current state first, so a retry repeats all steps under the same lock.
-    containerSet:
-      containers:
-      - command:
-        - acquire-lock
-        env:
-        - name: ROLLCALL_OPERATION
-          value: scale-down
-        - name: ROLLCALL_VALIDATORS
-          value: '{{"{{"}}workflow.parameters.validators}}'
-        - name: ROLLCALL_ABANDON_DELEGATIONS
-          value: '{{"{{"}}workflow.parameters.abandonDelegations}}'
-        - name: ROLLCALL_SIGNED_TX
-          value: '{{"{{"}}workflow.parameters.signedTx}}'
-        - name: ROLLCALL_NETWORK
-          value: '{{"{{"}}workflow.parameters.network}}'
-        - name: ROLLCALL_LOCK_WAIT
-          value: '{{"{{"}}workflow.parameters.lockWait}}'
-        - name: ROLLCALL_READY_TIMEOUT
-          value: '{{"{{"}}workflow.parameters.readyTimeout}}'
-        - name: ROLLCALL_TROUBLE_AFTER
-          value: '{{"{{"}}workflow.parameters.troubleAfter}}'
-        - name: ROLLCALL_DRY_RUN
-          value: '{{"{{"}}workflow.parameters.dryRun}}'
-        - name: ROLLCALL_USER
-          value: '{{"{{"}}workflow.parameters.user}}'
-        - name: ROLLCALL_REASON
-          value: '{{"{{"}}workflow.parameters.reason}}'
-        - name: ROLLCALL_RUN_KIND
-          value: Workflow
-        - name: ROLLCALL_RUN_NAME
-          value: '{{"{{"}}workflow.name}}'
-        - name: ROLLCALL_RUN_UID
-          value: '{{"{{"}}workflow.uid}}'
-        - name: ROLLCALL_RUN_LABELS
-          value: '{{"{{"}}workflow.labels.json}}'
-        - name: ROLLCALL_OUT
-          value: /out
-        - name: ROLLCALL_ORDER
-          value: acquire-lock load-keys plan unstake verify-consensus scale wait-ready save-state release-lock
-        - name: ROLLCALL_POD
-          valueFrom:
-            fieldRef:
-              fieldPath: metadata.name
-        - name: ROLLCALL_HOST
-          valueFrom:
-            fieldRef:
-              fieldPath: spec.nodeName
-        - name: ROLLCALL_CLUSTER
-          valueFrom:
-            configMapKeyRef:
-              key: name
-              name: rollcall-cluster
-              optional: true
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: acquire-lock
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
-      - command:
-        - load-keys
-        env:
-        - name: ROLLCALL_OPERATION
-          value: scale-down
-        - name: ROLLCALL_VALIDATORS
-          value: '{{"{{"}}workflow.parameters.validators}}'
-        - name: ROLLCALL_ABANDON_DELEGATIONS
-          value: '{{"{{"}}workflow.parameters.abandonDelegations}}'
-        - name: ROLLCALL_SIGNED_TX
-          value: '{{"{{"}}workflow.parameters.signedTx}}'
-        - name: ROLLCALL_NETWORK
-          value: '{{"{{"}}workflow.parameters.network}}'
-        - name: ROLLCALL_LOCK_WAIT
-          value: '{{"{{"}}workflow.parameters.lockWait}}'
-        - name: ROLLCALL_READY_TIMEOUT
-          value: '{{"{{"}}workflow.parameters.readyTimeout}}'
-        - name: ROLLCALL_TROUBLE_AFTER
-          value: '{{"{{"}}workflow.parameters.troubleAfter}}'
-        - name: ROLLCALL_DRY_RUN
-          value: '{{"{{"}}workflow.parameters.dryRun}}'
-        - name: ROLLCALL_USER
-          value: '{{"{{"}}workflow.parameters.user}}'
-        - name: ROLLCALL_REASON
-          value: '{{"{{"}}workflow.parameters.reason}}'
-        - name: ROLLCALL_RUN_KIND
-          value: Workflow
-        - name: ROLLCALL_RUN_NAME
-          value: '{{"{{"}}workflow.name}}'
-        - name: ROLLCALL_RUN_UID
-          value: '{{"{{"}}workflow.uid}}'
-        - name: ROLLCALL_RUN_LABELS
-          value: '{{"{{"}}workflow.labels.json}}'
-        - name: ROLLCALL_OUT
-          value: /out
-        - name: ROLLCALL_ORDER
-          value: acquire-lock load-keys plan unstake verify-consensus scale wait-ready save-state release-lock
-        - name: ROLLCALL_POD
-          valueFrom:
-            fieldRef:
-              fieldPath: metadata.name
-        - name: ROLLCALL_HOST
-          valueFrom:
-            fieldRef:
-              fieldPath: spec.nodeName
-        - name: ROLLCALL_CLUSTER
-          valueFrom:
-            configMapKeyRef:
-              key: name
-              name: rollcall-cluster
-              optional: true
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: load-keys
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
-      - command:
-        - plan
-        env:
-        - name: ROLLCALL_OPERATION
-          value: scale-down
-        - name: ROLLCALL_VALIDATORS
-          value: '{{"{{"}}workflow.parameters.validators}}'
-        - name: ROLLCALL_ABANDON_DELEGATIONS
-          value: '{{"{{"}}workflow.parameters.abandonDelegations}}'
-        - name: ROLLCALL_SIGNED_TX
-          value: '{{"{{"}}workflow.parameters.signedTx}}'
-        - name: ROLLCALL_NETWORK
-          value: '{{"{{"}}workflow.parameters.network}}'
-        - name: ROLLCALL_LOCK_WAIT
-          value: '{{"{{"}}workflow.parameters.lockWait}}'
-        - name: ROLLCALL_READY_TIMEOUT
-          value: '{{"{{"}}workflow.parameters.readyTimeout}}'
-        - name: ROLLCALL_TROUBLE_AFTER
-          value: '{{"{{"}}workflow.parameters.troubleAfter}}'
-        - name: ROLLCALL_DRY_RUN
-          value: '{{"{{"}}workflow.parameters.dryRun}}'
-        - name: ROLLCALL_USER
-          value: '{{"{{"}}workflow.parameters.user}}'
-        - name: ROLLCALL_REASON
-          value: '{{"{{"}}workflow.parameters.reason}}'
-        - name: ROLLCALL_RUN_KIND
-          value: Workflow
-        - name: ROLLCALL_RUN_NAME
-          value: '{{"{{"}}workflow.name}}'
-        - name: ROLLCALL_RUN_UID
-          value: '{{"{{"}}workflow.uid}}'
-        - name: ROLLCALL_RUN_LABELS
-          value: '{{"{{"}}workflow.labels.json}}'
-        - name: ROLLCALL_OUT
-          value: /out
-        - name: ROLLCALL_ORDER
-          value: acquire-lock load-keys plan unstake verify-consensus scale wait-ready save-state release-lock
-        - name: ROLLCALL_POD
-          valueFrom:
-            fieldRef:
-              fieldPath: metadata.name
-        - name: ROLLCALL_HOST
-          valueFrom:
-            fieldRef:
-              fieldPath: spec.nodeName
-        - name: ROLLCALL_CLUSTER
-          valueFrom:
-            configMapKeyRef:
-              key: name
-              name: rollcall-cluster
-              optional: true
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: plan
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
-      - command:
-        - unstake
-        env:
-        - name: ROLLCALL_OPERATION
-          value: scale-down
-        - name: ROLLCALL_VALIDATORS
-          value: '{{"{{"}}workflow.parameters.validators}}'
-        - name: ROLLCALL_ABANDON_DELEGATIONS
-          value: '{{"{{"}}workflow.parameters.abandonDelegations}}'
-        - name: ROLLCALL_SIGNED_TX
-          value: '{{"{{"}}workflow.parameters.signedTx}}'
-        - name: ROLLCALL_NETWORK
-          value: '{{"{{"}}workflow.parameters.network}}'
-        - name: ROLLCALL_LOCK_WAIT
-          value: '{{"{{"}}workflow.parameters.lockWait}}'
-        - name: ROLLCALL_READY_TIMEOUT
-          value: '{{"{{"}}workflow.parameters.readyTimeout}}'
-        - name: ROLLCALL_TROUBLE_AFTER
-          value: '{{"{{"}}workflow.parameters.troubleAfter}}'
-        - name: ROLLCALL_DRY_RUN
-          value: '{{"{{"}}workflow.parameters.dryRun}}'
-        - name: ROLLCALL_USER
-          value: '{{"{{"}}workflow.parameters.user}}'
-        - name: ROLLCALL_REASON
-          value: '{{"{{"}}workflow.parameters.reason}}'
-        - name: ROLLCALL_RUN_KIND
-          value: Workflow
-        - name: ROLLCALL_RUN_NAME
-          value: '{{"{{"}}workflow.name}}'
-        - name: ROLLCALL_RUN_UID
-          value: '{{"{{"}}workflow.uid}}'
-        - name: ROLLCALL_RUN_LABELS
-          value: '{{"{{"}}workflow.labels.json}}'
-        - name: ROLLCALL_OUT
-          value: /out
-        - name: ROLLCALL_ORDER
-          value: acquire-lock load-keys plan unstake verify-consensus scale wait-ready save-state release-lock
-        - name: ROLLCALL_POD
-          valueFrom:
-            fieldRef:
-              fieldPath: metadata.name
-        - name: ROLLCALL_HOST
-          valueFrom:
-            fieldRef:
-              fieldPath: spec.nodeName
-        - name: ROLLCALL_CLUSTER
-          valueFrom:
-            configMapKeyRef:
-              key: name
-              name: rollcall-cluster
-              optional: true
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: unstake
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
-      - command:
-        - verify-consensus
-        env:
-        - name: ROLLCALL_OPERATION
-          value: scale-down
-        - name: ROLLCALL_VALIDATORS
-          value: '{{"{{"}}workflow.parameters.validators}}'
-        - name: ROLLCALL_ABANDON_DELEGATIONS
-          value: '{{"{{"}}workflow.parameters.abandonDelegations}}'
-        - name: ROLLCALL_SIGNED_TX
-          value: '{{"{{"}}workflow.parameters.signedTx}}'
-        - name: ROLLCALL_NETWORK
-          value: '{{"{{"}}workflow.parameters.network}}'
-        - name: ROLLCALL_LOCK_WAIT
-          value: '{{"{{"}}workflow.parameters.lockWait}}'
-        - name: ROLLCALL_READY_TIMEOUT
-          value: '{{"{{"}}workflow.parameters.readyTimeout}}'
-        - name: ROLLCALL_TROUBLE_AFTER
-          value: '{{"{{"}}workflow.parameters.troubleAfter}}'
-        - name: ROLLCALL_DRY_RUN
-          value: '{{"{{"}}workflow.parameters.dryRun}}'
-        - name: ROLLCALL_USER
-          value: '{{"{{"}}workflow.parameters.user}}'
-        - name: ROLLCALL_REASON
-          value: '{{"{{"}}workflow.parameters.reason}}'
-        - name: ROLLCALL_RUN_KIND
-          value: Workflow
-        - name: ROLLCALL_RUN_NAME
-          value: '{{"{{"}}workflow.name}}'
-        - name: ROLLCALL_RUN_UID
-          value: '{{"{{"}}workflow.uid}}'
-        - name: ROLLCALL_RUN_LABELS
-          value: '{{"{{"}}workflow.labels.json}}'
-        - name: ROLLCALL_OUT
-          value: /out
-        - name: ROLLCALL_ORDER
-          value: acquire-lock load-keys plan unstake verify-consensus scale wait-ready save-state release-lock
-        - name: ROLLCALL_POD
-          valueFrom:
-            fieldRef:
-              fieldPath: metadata.name
-        - name: ROLLCALL_HOST
-          valueFrom:
-            fieldRef:
-              fieldPath: spec.nodeName
-        - name: ROLLCALL_CLUSTER
-          valueFrom:
-            configMapKeyRef:
-              key: name
-              name: rollcall-cluster
-              optional: true
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: verify-consensus
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
-      - command:
-        - scale
-        env:
-        - name: ROLLCALL_OPERATION
-          value: scale-down
-        - name: ROLLCALL_VALIDATORS
-          value: '{{"{{"}}workflow.parameters.validators}}'
-        - name: ROLLCALL_ABANDON_DELEGATIONS
-          value: '{{"{{"}}workflow.parameters.abandonDelegations}}'
-        - name: ROLLCALL_SIGNED_TX
-          value: '{{"{{"}}workflow.parameters.signedTx}}'
-        - name: ROLLCALL_NETWORK
-          value: '{{"{{"}}workflow.parameters.network}}'
-        - name: ROLLCALL_LOCK_WAIT
-          value: '{{"{{"}}workflow.parameters.lockWait}}'
-        - name: ROLLCALL_READY_TIMEOUT
-          value: '{{"{{"}}workflow.parameters.readyTimeout}}'
-        - name: ROLLCALL_TROUBLE_AFTER
-          value: '{{"{{"}}workflow.parameters.troubleAfter}}'
-        - name: ROLLCALL_DRY_RUN
-          value: '{{"{{"}}workflow.parameters.dryRun}}'
-        - name: ROLLCALL_USER
-          value: '{{"{{"}}workflow.parameters.user}}'
-        - name: ROLLCALL_REASON
-          value: '{{"{{"}}workflow.parameters.reason}}'
-        - name: ROLLCALL_RUN_KIND
-          value: Workflow
-        - name: ROLLCALL_RUN_NAME
-          value: '{{"{{"}}workflow.name}}'
-        - name: ROLLCALL_RUN_UID
-          value: '{{"{{"}}workflow.uid}}'
-        - name: ROLLCALL_RUN_LABELS
-          value: '{{"{{"}}workflow.labels.json}}'
-        - name: ROLLCALL_OUT
-          value: /out
-        - name: ROLLCALL_ORDER
-          value: acquire-lock load-keys plan unstake verify-consensus scale wait-ready save-state release-lock
-        - name: ROLLCALL_POD
-          valueFrom:
-            fieldRef:
-              fieldPath: metadata.name
-        - name: ROLLCALL_HOST
-          valueFrom:
-            fieldRef:
-              fieldPath: spec.nodeName
-        - name: ROLLCALL_CLUSTER
-          valueFrom:
-            configMapKeyRef:
-              key: name
-              name: rollcall-cluster
-              optional: true
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: scale
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
-      - command:
-        - wait-ready
-        env:
-        - name: ROLLCALL_OPERATION
-          value: scale-down
-        - name: ROLLCALL_VALIDATORS
-          value: '{{"{{"}}workflow.parameters.validators}}'
-        - name: ROLLCALL_ABANDON_DELEGATIONS
-          value: '{{"{{"}}workflow.parameters.abandonDelegations}}'
-        - name: ROLLCALL_SIGNED_TX
-          value: '{{"{{"}}workflow.parameters.signedTx}}'
-        - name: ROLLCALL_NETWORK
-          value: '{{"{{"}}workflow.parameters.network}}'
-        - name: ROLLCALL_LOCK_WAIT
-          value: '{{"{{"}}workflow.parameters.lockWait}}'
-        - name: ROLLCALL_READY_TIMEOUT
-          value: '{{"{{"}}workflow.parameters.readyTimeout}}'
-        - name: ROLLCALL_TROUBLE_AFTER
-          value: '{{"{{"}}workflow.parameters.troubleAfter}}'
-        - name: ROLLCALL_DRY_RUN
-          value: '{{"{{"}}workflow.parameters.dryRun}}'
-        - name: ROLLCALL_USER
-          value: '{{"{{"}}workflow.parameters.user}}'
-        - name: ROLLCALL_REASON
-          value: '{{"{{"}}workflow.parameters.reason}}'
-        - name: ROLLCALL_RUN_KIND
-          value: Workflow
-        - name: ROLLCALL_RUN_NAME
-          value: '{{"{{"}}workflow.name}}'
-        - name: ROLLCALL_RUN_UID
-          value: '{{"{{"}}workflow.uid}}'
-        - name: ROLLCALL_RUN_LABELS
-          value: '{{"{{"}}workflow.labels.json}}'
-        - name: ROLLCALL_OUT
-          value: /out
-        - name: ROLLCALL_ORDER
-          value: acquire-lock load-keys plan unstake verify-consensus scale wait-ready save-state release-lock
-        - name: ROLLCALL_POD
-          valueFrom:
-            fieldRef:
-              fieldPath: metadata.name
-        - name: ROLLCALL_HOST
-          valueFrom:
-            fieldRef:
-              fieldPath: spec.nodeName
-        - name: ROLLCALL_CLUSTER
-          valueFrom:
-            configMapKeyRef:
-              key: name
-              name: rollcall-cluster
-              optional: true
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: wait-ready
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
-      - command:
-        - save-state
-        env:
-        - name: ROLLCALL_OPERATION
-          value: scale-down
-        - name: ROLLCALL_VALIDATORS
-          value: '{{"{{"}}workflow.parameters.validators}}'
-        - name: ROLLCALL_ABANDON_DELEGATIONS
-          value: '{{"{{"}}workflow.parameters.abandonDelegations}}'
-        - name: ROLLCALL_SIGNED_TX
-          value: '{{"{{"}}workflow.parameters.signedTx}}'
-        - name: ROLLCALL_NETWORK
-          value: '{{"{{"}}workflow.parameters.network}}'
-        - name: ROLLCALL_LOCK_WAIT
-          value: '{{"{{"}}workflow.parameters.lockWait}}'
-        - name: ROLLCALL_READY_TIMEOUT
-          value: '{{"{{"}}workflow.parameters.readyTimeout}}'
-        - name: ROLLCALL_TROUBLE_AFTER
-          value: '{{"{{"}}workflow.parameters.troubleAfter}}'
-        - name: ROLLCALL_DRY_RUN
-          value: '{{"{{"}}workflow.parameters.dryRun}}'
-        - name: ROLLCALL_USER
-          value: '{{"{{"}}workflow.parameters.user}}'
-        - name: ROLLCALL_REASON
-          value: '{{"{{"}}workflow.parameters.reason}}'
-        - name: ROLLCALL_RUN_KIND
-          value: Workflow
-        - name: ROLLCALL_RUN_NAME
-          value: '{{"{{"}}workflow.name}}'
-        - name: ROLLCALL_RUN_UID
-          value: '{{"{{"}}workflow.uid}}'
-        - name: ROLLCALL_RUN_LABELS
-          value: '{{"{{"}}workflow.labels.json}}'
-        - name: ROLLCALL_OUT
-          value: /out
-        - name: ROLLCALL_ORDER
-          value: acquire-lock load-keys plan unstake verify-consensus scale wait-ready save-state release-lock
-        - name: ROLLCALL_POD
-          valueFrom:
-            fieldRef:
-              fieldPath: metadata.name
-        - name: ROLLCALL_HOST
-          valueFrom:
-            fieldRef:
-              fieldPath: spec.nodeName
-        - name: ROLLCALL_CLUSTER
-          valueFrom:
-            configMapKeyRef:
-              key: name
-              name: rollcall-cluster
-              optional: true
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: save-state
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
-      - command:
-        - release-lock
-        env:
-        - name: ROLLCALL_OPERATION
-          value: scale-down
-        - name: ROLLCALL_VALIDATORS
-          value: '{{"{{"}}workflow.parameters.validators}}'
-        - name: ROLLCALL_ABANDON_DELEGATIONS
-          value: '{{"{{"}}workflow.parameters.abandonDelegations}}'
-        - name: ROLLCALL_SIGNED_TX
-          value: '{{"{{"}}workflow.parameters.signedTx}}'
-        - name: ROLLCALL_NETWORK
-          value: '{{"{{"}}workflow.parameters.network}}'
-        - name: ROLLCALL_LOCK_WAIT
-          value: '{{"{{"}}workflow.parameters.lockWait}}'
-        - name: ROLLCALL_READY_TIMEOUT
-          value: '{{"{{"}}workflow.parameters.readyTimeout}}'
-        - name: ROLLCALL_TROUBLE_AFTER
-          value: '{{"{{"}}workflow.parameters.troubleAfter}}'
-        - name: ROLLCALL_DRY_RUN
-          value: '{{"{{"}}workflow.parameters.dryRun}}'
-        - name: ROLLCALL_USER
-          value: '{{"{{"}}workflow.parameters.user}}'
-        - name: ROLLCALL_REASON
-          value: '{{"{{"}}workflow.parameters.reason}}'
-        - name: ROLLCALL_RUN_KIND
-          value: Workflow
-        - name: ROLLCALL_RUN_NAME
-          value: '{{"{{"}}workflow.name}}'
-        - name: ROLLCALL_RUN_UID
-          value: '{{"{{"}}workflow.uid}}'
-        - name: ROLLCALL_RUN_LABELS
-          value: '{{"{{"}}workflow.labels.json}}'
-        - name: ROLLCALL_OUT
-          value: /out
-        - name: ROLLCALL_ORDER
-          value: acquire-lock load-keys plan unstake verify-consensus scale wait-ready save-state release-lock
-        - name: ROLLCALL_POD
-          valueFrom:
-            fieldRef:
-              fieldPath: metadata.name
-        - name: ROLLCALL_HOST
-          valueFrom:
-            fieldRef:
-              fieldPath: spec.nodeName
-        - name: ROLLCALL_CLUSTER
-          valueFrom:
-            configMapKeyRef:
-              key: name
-              name: rollcall-cluster
-              optional: true
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: release-lock
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
-      - args:
-        - acquire-lock
-        - load-keys
-        - plan
-        - unstake
-        - verify-consensus
-        - scale
-        - wait-ready
-        - save-state
-        - release-lock
-        command:
-        - rollcall
-        - print-log
-        env:
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: main
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
+  - activeDeadlineSeconds: 86400
+    annotations:
+      workflows.argoproj.io/description: Runs the steps in order. Each reads the current state first, so a retry repeats all of them.
+    container:
+      args:
+      - acquire-lock
+      - load-keys
+      - plan
+      - unstake
+      - verify-consensus
+      - scale
+      - wait-ready
+      - save-state
+      - release-lock
+      command:
+      - rollcall
+      - print-log
+      env:
+      - name: ROLLCALL_SPOOL
+        value: /spool
+      image: {{ include "rollcall.image" . | toJson }}
+      resources: {{ .Values.resources | toJson }}
+      securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
       volumeMounts:
-      - mountPath: /out
-        name: out
-      - mountPath: /etc/rollcall/clusters
-        name: clusters
-        readOnly: true
-      - mountPath: /etc/rollcall/ca
-        name: ca
-        readOnly: true
       - mountPath: /spool
         name: spool
+      {{- with .Values.image.pullPolicy }}
+      imagePullPolicy: {{ toJson . }}
+      {{- end }}
+    inputs:
+      parameters:
+      - name: validators
+      - default: "false"
+        name: abandonDelegations
+      - default: ""
+        name: signedTx
+      - default: ""
+        name: network
+      - default: 10m
+        name: lockWait
+      - default: 10m
+        name: readyTimeout
+      - default: 45s
+        name: troubleAfter
+      - default: "false"
+        name: dryRun
+      - default: ""
+        name: user
+      - default: ""
+        name: reason
+    metadata:
+      annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","sidecar.istio.io/inject":"false"}`) .Values.podAnnotations) }}
+      labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall","rollcall.dev/operation":"scale-down"}`)) }}
     name: scale-down
     outputs:
       parameters:
       - globalName: result
         name: result
-        value: ""
+        valueFrom:
+          default: the pod ended without a result
+          path: /spool/result
       - globalName: proof
         name: proof
         valueFrom:
           default: none
           path: /spool/proof
+      - globalName: report
+        name: report
+        valueFrom:
+          default: '{"phase":"Failed","message":"the pod ended without a result"}'
+          path: /spool/report
+    podSpecPatch: |
+      enableServiceLinks: false
+      automountServiceAccountToken: true
+      terminationGracePeriodSeconds: 30
+      initContainers:
+        - name: init
+          securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+          resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
+      containers:
+        - name: wait
+          securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+          resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
     retryStrategy:
       backoff:
         duration: 2s
         factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
+      expression: '!(lastRetry.message matches ''^main: Error [(]exit code [1-8][)]: '')'
       limit: "2"
       retryPolicy: Always
+    securityContext: {{ include "rollcall.podSecurity" (list . (fromYaml `{"fsGroup":65532,"runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}`)) }}
+    serviceAccountName: rollcall
+    sidecars:
+    - command:
+      - acquire-lock
+      env:
+      - name: ROLLCALL_OPERATION
+        value: scale-down
+      - name: ROLLCALL_VALIDATORS
+        value: '{{"{{"}}inputs.parameters.validators}}'
+      - name: ROLLCALL_ABANDON_DELEGATIONS
+        value: '{{"{{"}}inputs.parameters.abandonDelegations}}'
+      - name: ROLLCALL_SIGNED_TX
+        value: '{{"{{"}}inputs.parameters.signedTx}}'
+      - name: ROLLCALL_NETWORK
+        value: '{{"{{"}}inputs.parameters.network}}'
+      - name: ROLLCALL_LOCK_WAIT
+        value: '{{"{{"}}inputs.parameters.lockWait}}'
+      - name: ROLLCALL_READY_TIMEOUT
+        value: '{{"{{"}}inputs.parameters.readyTimeout}}'
+      - name: ROLLCALL_TROUBLE_AFTER
+        value: '{{"{{"}}inputs.parameters.troubleAfter}}'
+      - name: ROLLCALL_DRY_RUN
+        value: '{{"{{"}}inputs.parameters.dryRun}}'
+      - name: ROLLCALL_USER
+        value: '{{"{{"}}inputs.parameters.user}}'
+      - name: ROLLCALL_REASON
+        value: '{{"{{"}}inputs.parameters.reason}}'
+      - name: ROLLCALL_ORDER
+        value: acquire-lock load-keys plan unstake verify-consensus scale wait-ready save-state release-lock
+      - name: ROLLCALL_RUN_KIND
+        value: Workflow
+      - name: ROLLCALL_RUN_NAME
+        value: '{{"{{"}}workflow.name}}'
+      - name: ROLLCALL_RUN_UID
+        value: '{{"{{"}}workflow.uid}}'
+      - name: ROLLCALL_RUN_NODE
+        value: '{{"{{"}}node.name}}'
+      - name: ROLLCALL_RUN_LABELS
+        value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_POD
+        valueFrom:
+          fieldRef:
+            fieldPath: metadata.name
+      - name: ROLLCALL_HOST
+        valueFrom:
+          fieldRef:
+            fieldPath: spec.nodeName
+      - name: ROLLCALL_CLUSTER
+        valueFrom:
+          configMapKeyRef:
+            key: name
+            name: rollcall-cluster
+            optional: true
+      - name: ROLLCALL_SPOOL
+        value: /spool
+      - name: ROLLCALL_OUT
+        value: /spool/out
+      envFrom:
+      - configMapRef:
+          name: rollcall-settings
+          optional: true
+      - secretRef:
+          name: rollcall-settings
+          optional: true
+      image: {{ include "rollcall.image" . | toJson }}
+      name: acquire-lock
+      resources: {{ .Values.resources | toJson }}
+      securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
+      volumeMounts:
+      - mountPath: /spool
+        name: spool
+      - mountPath: /etc/rollcall/clusters
+        name: clusters
+        readOnly: true
+      - mountPath: /etc/rollcall/ca
+        name: ca
+        readOnly: true
+      {{- with .Values.image.pullPolicy }}
+      imagePullPolicy: {{ toJson . }}
+      {{- end }}
+    - command:
+      - load-keys
+      env:
+      - name: ROLLCALL_OPERATION
+        value: scale-down
+      - name: ROLLCALL_VALIDATORS
+        value: '{{"{{"}}inputs.parameters.validators}}'
+      - name: ROLLCALL_ABANDON_DELEGATIONS
+        value: '{{"{{"}}inputs.parameters.abandonDelegations}}'
+      - name: ROLLCALL_SIGNED_TX
+        value: '{{"{{"}}inputs.parameters.signedTx}}'
+      - name: ROLLCALL_NETWORK
+        value: '{{"{{"}}inputs.parameters.network}}'
+      - name: ROLLCALL_LOCK_WAIT
+        value: '{{"{{"}}inputs.parameters.lockWait}}'
+      - name: ROLLCALL_READY_TIMEOUT
+        value: '{{"{{"}}inputs.parameters.readyTimeout}}'
+      - name: ROLLCALL_TROUBLE_AFTER
+        value: '{{"{{"}}inputs.parameters.troubleAfter}}'
+      - name: ROLLCALL_DRY_RUN
+        value: '{{"{{"}}inputs.parameters.dryRun}}'
+      - name: ROLLCALL_USER
+        value: '{{"{{"}}inputs.parameters.user}}'
+      - name: ROLLCALL_REASON
+        value: '{{"{{"}}inputs.parameters.reason}}'
+      - name: ROLLCALL_ORDER
+        value: acquire-lock load-keys plan unstake verify-consensus scale wait-ready save-state release-lock
+      - name: ROLLCALL_RUN_KIND
+        value: Workflow
+      - name: ROLLCALL_RUN_NAME
+        value: '{{"{{"}}workflow.name}}'
+      - name: ROLLCALL_RUN_UID
+        value: '{{"{{"}}workflow.uid}}'
+      - name: ROLLCALL_RUN_NODE
+        value: '{{"{{"}}node.name}}'
+      - name: ROLLCALL_RUN_LABELS
+        value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_POD
+        valueFrom:
+          fieldRef:
+            fieldPath: metadata.name
+      - name: ROLLCALL_HOST
+        valueFrom:
+          fieldRef:
+            fieldPath: spec.nodeName
+      - name: ROLLCALL_CLUSTER
+        valueFrom:
+          configMapKeyRef:
+            key: name
+            name: rollcall-cluster
+            optional: true
+      - name: ROLLCALL_SPOOL
+        value: /spool
+      - name: ROLLCALL_OUT
+        value: /spool/out
+      envFrom:
+      - configMapRef:
+          name: rollcall-settings
+          optional: true
+      - secretRef:
+          name: rollcall-settings
+          optional: true
+      image: {{ include "rollcall.image" . | toJson }}
+      name: load-keys
+      resources: {{ .Values.resources | toJson }}
+      securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
+      volumeMounts:
+      - mountPath: /spool
+        name: spool
+      - mountPath: /etc/rollcall/clusters
+        name: clusters
+        readOnly: true
+      - mountPath: /etc/rollcall/ca
+        name: ca
+        readOnly: true
+      {{- with .Values.image.pullPolicy }}
+      imagePullPolicy: {{ toJson . }}
+      {{- end }}
+    - command:
+      - plan
+      env:
+      - name: ROLLCALL_OPERATION
+        value: scale-down
+      - name: ROLLCALL_VALIDATORS
+        value: '{{"{{"}}inputs.parameters.validators}}'
+      - name: ROLLCALL_ABANDON_DELEGATIONS
+        value: '{{"{{"}}inputs.parameters.abandonDelegations}}'
+      - name: ROLLCALL_SIGNED_TX
+        value: '{{"{{"}}inputs.parameters.signedTx}}'
+      - name: ROLLCALL_NETWORK
+        value: '{{"{{"}}inputs.parameters.network}}'
+      - name: ROLLCALL_LOCK_WAIT
+        value: '{{"{{"}}inputs.parameters.lockWait}}'
+      - name: ROLLCALL_READY_TIMEOUT
+        value: '{{"{{"}}inputs.parameters.readyTimeout}}'
+      - name: ROLLCALL_TROUBLE_AFTER
+        value: '{{"{{"}}inputs.parameters.troubleAfter}}'
+      - name: ROLLCALL_DRY_RUN
+        value: '{{"{{"}}inputs.parameters.dryRun}}'
+      - name: ROLLCALL_USER
+        value: '{{"{{"}}inputs.parameters.user}}'
+      - name: ROLLCALL_REASON
+        value: '{{"{{"}}inputs.parameters.reason}}'
+      - name: ROLLCALL_ORDER
+        value: acquire-lock load-keys plan unstake verify-consensus scale wait-ready save-state release-lock
+      - name: ROLLCALL_RUN_KIND
+        value: Workflow
+      - name: ROLLCALL_RUN_NAME
+        value: '{{"{{"}}workflow.name}}'
+      - name: ROLLCALL_RUN_UID
+        value: '{{"{{"}}workflow.uid}}'
+      - name: ROLLCALL_RUN_NODE
+        value: '{{"{{"}}node.name}}'
+      - name: ROLLCALL_RUN_LABELS
+        value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_POD
+        valueFrom:
+          fieldRef:
+            fieldPath: metadata.name
+      - name: ROLLCALL_HOST
+        valueFrom:
+          fieldRef:
+            fieldPath: spec.nodeName
+      - name: ROLLCALL_CLUSTER
+        valueFrom:
+          configMapKeyRef:
+            key: name
+            name: rollcall-cluster
+            optional: true
+      - name: ROLLCALL_SPOOL
+        value: /spool
+      - name: ROLLCALL_OUT
+        value: /spool/out
+      envFrom:
+      - configMapRef:
+          name: rollcall-settings
+          optional: true
+      - secretRef:
+          name: rollcall-settings
+          optional: true
+      image: {{ include "rollcall.image" . | toJson }}
+      name: plan
+      resources: {{ .Values.resources | toJson }}
+      securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
+      volumeMounts:
+      - mountPath: /spool
+        name: spool
+      - mountPath: /etc/rollcall/clusters
+        name: clusters
+        readOnly: true
+      - mountPath: /etc/rollcall/ca
+        name: ca
+        readOnly: true
+      {{- with .Values.image.pullPolicy }}
+      imagePullPolicy: {{ toJson . }}
+      {{- end }}
+    - command:
+      - unstake
+      env:
+      - name: ROLLCALL_OPERATION
+        value: scale-down
+      - name: ROLLCALL_VALIDATORS
+        value: '{{"{{"}}inputs.parameters.validators}}'
+      - name: ROLLCALL_ABANDON_DELEGATIONS
+        value: '{{"{{"}}inputs.parameters.abandonDelegations}}'
+      - name: ROLLCALL_SIGNED_TX
+        value: '{{"{{"}}inputs.parameters.signedTx}}'
+      - name: ROLLCALL_NETWORK
+        value: '{{"{{"}}inputs.parameters.network}}'
+      - name: ROLLCALL_LOCK_WAIT
+        value: '{{"{{"}}inputs.parameters.lockWait}}'
+      - name: ROLLCALL_READY_TIMEOUT
+        value: '{{"{{"}}inputs.parameters.readyTimeout}}'
+      - name: ROLLCALL_TROUBLE_AFTER
+        value: '{{"{{"}}inputs.parameters.troubleAfter}}'
+      - name: ROLLCALL_DRY_RUN
+        value: '{{"{{"}}inputs.parameters.dryRun}}'
+      - name: ROLLCALL_USER
+        value: '{{"{{"}}inputs.parameters.user}}'
+      - name: ROLLCALL_REASON
+        value: '{{"{{"}}inputs.parameters.reason}}'
+      - name: ROLLCALL_ORDER
+        value: acquire-lock load-keys plan unstake verify-consensus scale wait-ready save-state release-lock
+      - name: ROLLCALL_RUN_KIND
+        value: Workflow
+      - name: ROLLCALL_RUN_NAME
+        value: '{{"{{"}}workflow.name}}'
+      - name: ROLLCALL_RUN_UID
+        value: '{{"{{"}}workflow.uid}}'
+      - name: ROLLCALL_RUN_NODE
+        value: '{{"{{"}}node.name}}'
+      - name: ROLLCALL_RUN_LABELS
+        value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_POD
+        valueFrom:
+          fieldRef:
+            fieldPath: metadata.name
+      - name: ROLLCALL_HOST
+        valueFrom:
+          fieldRef:
+            fieldPath: spec.nodeName
+      - name: ROLLCALL_CLUSTER
+        valueFrom:
+          configMapKeyRef:
+            key: name
+            name: rollcall-cluster
+            optional: true
+      - name: ROLLCALL_SPOOL
+        value: /spool
+      - name: ROLLCALL_OUT
+        value: /spool/out
+      envFrom:
+      - configMapRef:
+          name: rollcall-settings
+          optional: true
+      - secretRef:
+          name: rollcall-settings
+          optional: true
+      image: {{ include "rollcall.image" . | toJson }}
+      name: unstake
+      resources: {{ .Values.resources | toJson }}
+      securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
+      volumeMounts:
+      - mountPath: /spool
+        name: spool
+      - mountPath: /etc/rollcall/clusters
+        name: clusters
+        readOnly: true
+      - mountPath: /etc/rollcall/ca
+        name: ca
+        readOnly: true
+      {{- with .Values.image.pullPolicy }}
+      imagePullPolicy: {{ toJson . }}
+      {{- end }}
+    - command:
+      - verify-consensus
+      env:
+      - name: ROLLCALL_OPERATION
+        value: scale-down
+      - name: ROLLCALL_VALIDATORS
+        value: '{{"{{"}}inputs.parameters.validators}}'
+      - name: ROLLCALL_ABANDON_DELEGATIONS
+        value: '{{"{{"}}inputs.parameters.abandonDelegations}}'
+      - name: ROLLCALL_SIGNED_TX
+        value: '{{"{{"}}inputs.parameters.signedTx}}'
+      - name: ROLLCALL_NETWORK
+        value: '{{"{{"}}inputs.parameters.network}}'
+      - name: ROLLCALL_LOCK_WAIT
+        value: '{{"{{"}}inputs.parameters.lockWait}}'
+      - name: ROLLCALL_READY_TIMEOUT
+        value: '{{"{{"}}inputs.parameters.readyTimeout}}'
+      - name: ROLLCALL_TROUBLE_AFTER
+        value: '{{"{{"}}inputs.parameters.troubleAfter}}'
+      - name: ROLLCALL_DRY_RUN
+        value: '{{"{{"}}inputs.parameters.dryRun}}'
+      - name: ROLLCALL_USER
+        value: '{{"{{"}}inputs.parameters.user}}'
+      - name: ROLLCALL_REASON
+        value: '{{"{{"}}inputs.parameters.reason}}'
+      - name: ROLLCALL_ORDER
+        value: acquire-lock load-keys plan unstake verify-consensus scale wait-ready save-state release-lock
+      - name: ROLLCALL_RUN_KIND
+        value: Workflow
+      - name: ROLLCALL_RUN_NAME
+        value: '{{"{{"}}workflow.name}}'
+      - name: ROLLCALL_RUN_UID
+        value: '{{"{{"}}workflow.uid}}'
+      - name: ROLLCALL_RUN_NODE
+        value: '{{"{{"}}node.name}}'
+      - name: ROLLCALL_RUN_LABELS
+        value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_POD
+        valueFrom:
+          fieldRef:
+            fieldPath: metadata.name
+      - name: ROLLCALL_HOST
+        valueFrom:
+          fieldRef:
+            fieldPath: spec.nodeName
+      - name: ROLLCALL_CLUSTER
+        valueFrom:
+          configMapKeyRef:
+            key: name
+            name: rollcall-cluster
+            optional: true
+      - name: ROLLCALL_SPOOL
+        value: /spool
+      - name: ROLLCALL_OUT
+        value: /spool/out
+      envFrom:
+      - configMapRef:
+          name: rollcall-settings
+          optional: true
+      - secretRef:
+          name: rollcall-settings
+          optional: true
+      image: {{ include "rollcall.image" . | toJson }}
+      name: verify-consensus
+      resources: {{ .Values.resources | toJson }}
+      securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
+      volumeMounts:
+      - mountPath: /spool
+        name: spool
+      - mountPath: /etc/rollcall/clusters
+        name: clusters
+        readOnly: true
+      - mountPath: /etc/rollcall/ca
+        name: ca
+        readOnly: true
+      {{- with .Values.image.pullPolicy }}
+      imagePullPolicy: {{ toJson . }}
+      {{- end }}
+    - command:
+      - scale
+      env:
+      - name: ROLLCALL_OPERATION
+        value: scale-down
+      - name: ROLLCALL_VALIDATORS
+        value: '{{"{{"}}inputs.parameters.validators}}'
+      - name: ROLLCALL_ABANDON_DELEGATIONS
+        value: '{{"{{"}}inputs.parameters.abandonDelegations}}'
+      - name: ROLLCALL_SIGNED_TX
+        value: '{{"{{"}}inputs.parameters.signedTx}}'
+      - name: ROLLCALL_NETWORK
+        value: '{{"{{"}}inputs.parameters.network}}'
+      - name: ROLLCALL_LOCK_WAIT
+        value: '{{"{{"}}inputs.parameters.lockWait}}'
+      - name: ROLLCALL_READY_TIMEOUT
+        value: '{{"{{"}}inputs.parameters.readyTimeout}}'
+      - name: ROLLCALL_TROUBLE_AFTER
+        value: '{{"{{"}}inputs.parameters.troubleAfter}}'
+      - name: ROLLCALL_DRY_RUN
+        value: '{{"{{"}}inputs.parameters.dryRun}}'
+      - name: ROLLCALL_USER
+        value: '{{"{{"}}inputs.parameters.user}}'
+      - name: ROLLCALL_REASON
+        value: '{{"{{"}}inputs.parameters.reason}}'
+      - name: ROLLCALL_ORDER
+        value: acquire-lock load-keys plan unstake verify-consensus scale wait-ready save-state release-lock
+      - name: ROLLCALL_RUN_KIND
+        value: Workflow
+      - name: ROLLCALL_RUN_NAME
+        value: '{{"{{"}}workflow.name}}'
+      - name: ROLLCALL_RUN_UID
+        value: '{{"{{"}}workflow.uid}}'
+      - name: ROLLCALL_RUN_NODE
+        value: '{{"{{"}}node.name}}'
+      - name: ROLLCALL_RUN_LABELS
+        value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_POD
+        valueFrom:
+          fieldRef:
+            fieldPath: metadata.name
+      - name: ROLLCALL_HOST
+        valueFrom:
+          fieldRef:
+            fieldPath: spec.nodeName
+      - name: ROLLCALL_CLUSTER
+        valueFrom:
+          configMapKeyRef:
+            key: name
+            name: rollcall-cluster
+            optional: true
+      - name: ROLLCALL_SPOOL
+        value: /spool
+      - name: ROLLCALL_OUT
+        value: /spool/out
+      envFrom:
+      - configMapRef:
+          name: rollcall-settings
+          optional: true
+      - secretRef:
+          name: rollcall-settings
+          optional: true
+      image: {{ include "rollcall.image" . | toJson }}
+      name: scale
+      resources: {{ .Values.resources | toJson }}
+      securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
+      volumeMounts:
+      - mountPath: /spool
+        name: spool
+      - mountPath: /etc/rollcall/clusters
+        name: clusters
+        readOnly: true
+      - mountPath: /etc/rollcall/ca
+        name: ca
+        readOnly: true
+      {{- with .Values.image.pullPolicy }}
+      imagePullPolicy: {{ toJson . }}
+      {{- end }}
+    - command:
+      - wait-ready
+      env:
+      - name: ROLLCALL_OPERATION
+        value: scale-down
+      - name: ROLLCALL_VALIDATORS
+        value: '{{"{{"}}inputs.parameters.validators}}'
+      - name: ROLLCALL_ABANDON_DELEGATIONS
+        value: '{{"{{"}}inputs.parameters.abandonDelegations}}'
+      - name: ROLLCALL_SIGNED_TX
+        value: '{{"{{"}}inputs.parameters.signedTx}}'
+      - name: ROLLCALL_NETWORK
+        value: '{{"{{"}}inputs.parameters.network}}'
+      - name: ROLLCALL_LOCK_WAIT
+        value: '{{"{{"}}inputs.parameters.lockWait}}'
+      - name: ROLLCALL_READY_TIMEOUT
+        value: '{{"{{"}}inputs.parameters.readyTimeout}}'
+      - name: ROLLCALL_TROUBLE_AFTER
+        value: '{{"{{"}}inputs.parameters.troubleAfter}}'
+      - name: ROLLCALL_DRY_RUN
+        value: '{{"{{"}}inputs.parameters.dryRun}}'
+      - name: ROLLCALL_USER
+        value: '{{"{{"}}inputs.parameters.user}}'
+      - name: ROLLCALL_REASON
+        value: '{{"{{"}}inputs.parameters.reason}}'
+      - name: ROLLCALL_ORDER
+        value: acquire-lock load-keys plan unstake verify-consensus scale wait-ready save-state release-lock
+      - name: ROLLCALL_RUN_KIND
+        value: Workflow
+      - name: ROLLCALL_RUN_NAME
+        value: '{{"{{"}}workflow.name}}'
+      - name: ROLLCALL_RUN_UID
+        value: '{{"{{"}}workflow.uid}}'
+      - name: ROLLCALL_RUN_NODE
+        value: '{{"{{"}}node.name}}'
+      - name: ROLLCALL_RUN_LABELS
+        value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_POD
+        valueFrom:
+          fieldRef:
+            fieldPath: metadata.name
+      - name: ROLLCALL_HOST
+        valueFrom:
+          fieldRef:
+            fieldPath: spec.nodeName
+      - name: ROLLCALL_CLUSTER
+        valueFrom:
+          configMapKeyRef:
+            key: name
+            name: rollcall-cluster
+            optional: true
+      - name: ROLLCALL_SPOOL
+        value: /spool
+      - name: ROLLCALL_OUT
+        value: /spool/out
+      envFrom:
+      - configMapRef:
+          name: rollcall-settings
+          optional: true
+      - secretRef:
+          name: rollcall-settings
+          optional: true
+      image: {{ include "rollcall.image" . | toJson }}
+      name: wait-ready
+      resources: {{ .Values.resources | toJson }}
+      securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
+      volumeMounts:
+      - mountPath: /spool
+        name: spool
+      - mountPath: /etc/rollcall/clusters
+        name: clusters
+        readOnly: true
+      - mountPath: /etc/rollcall/ca
+        name: ca
+        readOnly: true
+      {{- with .Values.image.pullPolicy }}
+      imagePullPolicy: {{ toJson . }}
+      {{- end }}
+    - command:
+      - save-state
+      env:
+      - name: ROLLCALL_OPERATION
+        value: scale-down
+      - name: ROLLCALL_VALIDATORS
+        value: '{{"{{"}}inputs.parameters.validators}}'
+      - name: ROLLCALL_ABANDON_DELEGATIONS
+        value: '{{"{{"}}inputs.parameters.abandonDelegations}}'
+      - name: ROLLCALL_SIGNED_TX
+        value: '{{"{{"}}inputs.parameters.signedTx}}'
+      - name: ROLLCALL_NETWORK
+        value: '{{"{{"}}inputs.parameters.network}}'
+      - name: ROLLCALL_LOCK_WAIT
+        value: '{{"{{"}}inputs.parameters.lockWait}}'
+      - name: ROLLCALL_READY_TIMEOUT
+        value: '{{"{{"}}inputs.parameters.readyTimeout}}'
+      - name: ROLLCALL_TROUBLE_AFTER
+        value: '{{"{{"}}inputs.parameters.troubleAfter}}'
+      - name: ROLLCALL_DRY_RUN
+        value: '{{"{{"}}inputs.parameters.dryRun}}'
+      - name: ROLLCALL_USER
+        value: '{{"{{"}}inputs.parameters.user}}'
+      - name: ROLLCALL_REASON
+        value: '{{"{{"}}inputs.parameters.reason}}'
+      - name: ROLLCALL_ORDER
+        value: acquire-lock load-keys plan unstake verify-consensus scale wait-ready save-state release-lock
+      - name: ROLLCALL_RUN_KIND
+        value: Workflow
+      - name: ROLLCALL_RUN_NAME
+        value: '{{"{{"}}workflow.name}}'
+      - name: ROLLCALL_RUN_UID
+        value: '{{"{{"}}workflow.uid}}'
+      - name: ROLLCALL_RUN_NODE
+        value: '{{"{{"}}node.name}}'
+      - name: ROLLCALL_RUN_LABELS
+        value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_POD
+        valueFrom:
+          fieldRef:
+            fieldPath: metadata.name
+      - name: ROLLCALL_HOST
+        valueFrom:
+          fieldRef:
+            fieldPath: spec.nodeName
+      - name: ROLLCALL_CLUSTER
+        valueFrom:
+          configMapKeyRef:
+            key: name
+            name: rollcall-cluster
+            optional: true
+      - name: ROLLCALL_SPOOL
+        value: /spool
+      - name: ROLLCALL_OUT
+        value: /spool/out
+      envFrom:
+      - configMapRef:
+          name: rollcall-settings
+          optional: true
+      - secretRef:
+          name: rollcall-settings
+          optional: true
+      image: {{ include "rollcall.image" . | toJson }}
+      name: save-state
+      resources: {{ .Values.resources | toJson }}
+      securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
+      volumeMounts:
+      - mountPath: /spool
+        name: spool
+      - mountPath: /etc/rollcall/clusters
+        name: clusters
+        readOnly: true
+      - mountPath: /etc/rollcall/ca
+        name: ca
+        readOnly: true
+      {{- with .Values.image.pullPolicy }}
+      imagePullPolicy: {{ toJson . }}
+      {{- end }}
+    - command:
+      - release-lock
+      env:
+      - name: ROLLCALL_OPERATION
+        value: scale-down
+      - name: ROLLCALL_VALIDATORS
+        value: '{{"{{"}}inputs.parameters.validators}}'
+      - name: ROLLCALL_ABANDON_DELEGATIONS
+        value: '{{"{{"}}inputs.parameters.abandonDelegations}}'
+      - name: ROLLCALL_SIGNED_TX
+        value: '{{"{{"}}inputs.parameters.signedTx}}'
+      - name: ROLLCALL_NETWORK
+        value: '{{"{{"}}inputs.parameters.network}}'
+      - name: ROLLCALL_LOCK_WAIT
+        value: '{{"{{"}}inputs.parameters.lockWait}}'
+      - name: ROLLCALL_READY_TIMEOUT
+        value: '{{"{{"}}inputs.parameters.readyTimeout}}'
+      - name: ROLLCALL_TROUBLE_AFTER
+        value: '{{"{{"}}inputs.parameters.troubleAfter}}'
+      - name: ROLLCALL_DRY_RUN
+        value: '{{"{{"}}inputs.parameters.dryRun}}'
+      - name: ROLLCALL_USER
+        value: '{{"{{"}}inputs.parameters.user}}'
+      - name: ROLLCALL_REASON
+        value: '{{"{{"}}inputs.parameters.reason}}'
+      - name: ROLLCALL_ORDER
+        value: acquire-lock load-keys plan unstake verify-consensus scale wait-ready save-state release-lock
+      - name: ROLLCALL_RUN_KIND
+        value: Workflow
+      - name: ROLLCALL_RUN_NAME
+        value: '{{"{{"}}workflow.name}}'
+      - name: ROLLCALL_RUN_UID
+        value: '{{"{{"}}workflow.uid}}'
+      - name: ROLLCALL_RUN_NODE
+        value: '{{"{{"}}node.name}}'
+      - name: ROLLCALL_RUN_LABELS
+        value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_POD
+        valueFrom:
+          fieldRef:
+            fieldPath: metadata.name
+      - name: ROLLCALL_HOST
+        valueFrom:
+          fieldRef:
+            fieldPath: spec.nodeName
+      - name: ROLLCALL_CLUSTER
+        valueFrom:
+          configMapKeyRef:
+            key: name
+            name: rollcall-cluster
+            optional: true
+      - name: ROLLCALL_SPOOL
+        value: /spool
+      - name: ROLLCALL_OUT
+        value: /spool/out
+      envFrom:
+      - configMapRef:
+          name: rollcall-settings
+          optional: true
+      - secretRef:
+          name: rollcall-settings
+          optional: true
+      image: {{ include "rollcall.image" . | toJson }}
+      name: release-lock
+      resources: {{ .Values.resources | toJson }}
+      securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
+      volumeMounts:
+      - mountPath: /spool
+        name: spool
+      - mountPath: /etc/rollcall/clusters
+        name: clusters
+        readOnly: true
+      - mountPath: /etc/rollcall/ca
+        name: ca
+        readOnly: true
+      {{- with .Values.image.pullPolicy }}
+      imagePullPolicy: {{ toJson . }}
+      {{- end }}
     volumes:
     - emptyDir:
         medium: Memory
-        sizeLimit: 1Mi
-      name: out
+        sizeLimit: 2Mi
+      name: spool
     - name: clusters
       secret:
         optional: true
@@ -3398,286 +3815,56 @@ spec:
         name: rollcall-ca
         optional: true
       name: ca
-    - emptyDir:
-        medium: Memory
-        sizeLimit: 1Mi
-      name: spool
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
   - annotations:
-      workflows.argoproj.io/description: Reports the result, and releases the lock of a run that was killed. Other runs release the lock themselves.
-    name: end
-    outputs:
+      workflows.argoproj.io/description: Runs the template scale-down with the Workflow's parameters.
+    inputs:
       parameters:
-      - globalName: result
-        name: result
-        valueFrom:
-          default: see the messages of the steps
-          expression: |
-            let decoded = fromJSON(fromBase64('{{"{{"}}=toBase64(workflow.failures)}}'));
-            let nodes = (type(decoded) == 'string' ? fromJSON(decoded) : decoded) ?? [];
-            let failed = sortBy(filter(nodes, .templateName != 'release-lock'), string(.finishedAt));
-            let cause = findLast(failed, .message matches '^[^{]*exit code [1-8][)]: [{]') ?? findLast(failed, .displayName matches '[(][0-9]+[)]$');
-            '{{"{{"}}=workflow.status}}' == 'Succeeded' ? 'succeeded' :
-            !(cause.message matches '^[^{]*[)]: [{]"exitCode":[1-9]') ? cause.message :
-            (let report = fromJSON(cause.message[indexOf(cause.message, '{'):]);
-            report.message endsWith ' ...' && report.next != nil ? report.message + '; ' + report.next : report.message)
+      - name: validators
+      - default: "false"
+        name: abandonDelegations
+      - default: ""
+        name: signedTx
+      - default: ""
+        name: network
+      - default: 10m
+        name: lockWait
+      - default: 10m
+        name: readyTimeout
+      - default: 45s
+        name: troubleAfter
+      - default: "false"
+        name: dryRun
+      - default: ""
+        name: user
+      - default: ""
+        name: reason
+    name: submit
     steps:
-    - - continueOn:
-          error: true
-          failed: true
-        name: release-lock
-        template: release-lock
-        when: '{{"{{"}}=workflow.status != ''Succeeded'' && (!(workflow.failures matches ''exit code [1-8][)]: [{]'') || workflow.failures matches ''release-lock[(]'')}}'
-  - annotations:
-      workflows.argoproj.io/description: Releases the lock if this run still holds it, and records the failure.
-    containerSet:
-      containers:
-      - command:
-        - release-lock
-        env:
-        - name: ROLLCALL_OPERATION
-          value: scale-down
-        - name: ROLLCALL_NETWORK
-          value: '{{"{{"}}workflow.parameters.network}}'
-        - name: ROLLCALL_USER
-          value: '{{"{{"}}workflow.parameters.user}}'
-        - name: ROLLCALL_RUN_KIND
-          value: Workflow
-        - name: ROLLCALL_RUN_NAME
-          value: '{{"{{"}}workflow.name}}'
-        - name: ROLLCALL_RUN_UID
-          value: '{{"{{"}}workflow.uid}}'
-        - name: ROLLCALL_RUN_LABELS
-          value: '{{"{{"}}workflow.labels.json}}'
-        - name: ROLLCALL_POD
-          valueFrom:
-            fieldRef:
-              fieldPath: metadata.name
-        - name: ROLLCALL_HOST
-          valueFrom:
-            fieldRef:
-              fieldPath: spec.nodeName
-        - name: ROLLCALL_CLUSTER
-          valueFrom:
-            configMapKeyRef:
-              key: name
-              name: rollcall-cluster
-              optional: true
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: release-lock
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
-      - args:
-        - release-lock
-        command:
-        - rollcall
-        - print-log
-        env:
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: main
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
-      volumeMounts:
-      - mountPath: /out
-        name: out
-      - mountPath: /etc/rollcall/clusters
-        name: clusters
-        readOnly: true
-      - mountPath: /etc/rollcall/ca
-        name: ca
-        readOnly: true
-      - mountPath: /spool
-        name: spool
-    name: release-lock
-    retryStrategy:
-      backoff:
-        duration: 2s
-        factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
-      limit: "2"
-      retryPolicy: Always
-    volumes:
-    - emptyDir:
-        medium: Memory
-        sizeLimit: 1Mi
-      name: out
-    - name: clusters
-      secret:
-        optional: true
-        secretName: rollcall-clusters
-    - configMap:
-        name: rollcall-ca
-        optional: true
-      name: ca
-    - emptyDir:
-        medium: Memory
-        sizeLimit: 1Mi
-      name: spool
-    {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
-  - annotations:
-      workflows.argoproj.io/description: Runs the same steps in one container, which starts sooner.
-    containerSet:
-      containers:
-      - command:
-        - run
-        env:
-        - name: ROLLCALL_OPERATION
-          value: scale-down
-        - name: ROLLCALL_VALIDATORS
-          value: '{{"{{"}}workflow.parameters.validators}}'
-        - name: ROLLCALL_ABANDON_DELEGATIONS
-          value: '{{"{{"}}workflow.parameters.abandonDelegations}}'
-        - name: ROLLCALL_SIGNED_TX
-          value: '{{"{{"}}workflow.parameters.signedTx}}'
-        - name: ROLLCALL_NETWORK
-          value: '{{"{{"}}workflow.parameters.network}}'
-        - name: ROLLCALL_LOCK_WAIT
-          value: '{{"{{"}}workflow.parameters.lockWait}}'
-        - name: ROLLCALL_READY_TIMEOUT
-          value: '{{"{{"}}workflow.parameters.readyTimeout}}'
-        - name: ROLLCALL_TROUBLE_AFTER
-          value: '{{"{{"}}workflow.parameters.troubleAfter}}'
-        - name: ROLLCALL_DRY_RUN
-          value: '{{"{{"}}workflow.parameters.dryRun}}'
-        - name: ROLLCALL_USER
-          value: '{{"{{"}}workflow.parameters.user}}'
-        - name: ROLLCALL_REASON
-          value: '{{"{{"}}workflow.parameters.reason}}'
-        - name: ROLLCALL_RUN_KIND
-          value: Workflow
-        - name: ROLLCALL_RUN_NAME
-          value: '{{"{{"}}workflow.name}}'
-        - name: ROLLCALL_RUN_UID
-          value: '{{"{{"}}workflow.uid}}'
-        - name: ROLLCALL_RUN_LABELS
-          value: '{{"{{"}}workflow.labels.json}}'
-        - name: ROLLCALL_OUT
-          value: /out
-        - name: ROLLCALL_ORDER
-          value: acquire-lock load-keys plan unstake verify-consensus scale wait-ready save-state release-lock
-        - name: ROLLCALL_POD
-          valueFrom:
-            fieldRef:
-              fieldPath: metadata.name
-        - name: ROLLCALL_HOST
-          valueFrom:
-            fieldRef:
-              fieldPath: spec.nodeName
-        - name: ROLLCALL_CLUSTER
-          valueFrom:
-            configMapKeyRef:
-              key: name
-              name: rollcall-cluster
-              optional: true
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
+    - - arguments:
+          parameters:
+          - name: validators
+            value: '{{"{{"}}inputs.parameters.validators}}'
+          - name: abandonDelegations
+            value: '{{"{{"}}inputs.parameters.abandonDelegations}}'
+          - name: signedTx
+            value: '{{"{{"}}inputs.parameters.signedTx}}'
+          - name: network
+            value: '{{"{{"}}inputs.parameters.network}}'
+          - name: lockWait
+            value: '{{"{{"}}inputs.parameters.lockWait}}'
+          - name: readyTimeout
+            value: '{{"{{"}}inputs.parameters.readyTimeout}}'
+          - name: troubleAfter
+            value: '{{"{{"}}inputs.parameters.troubleAfter}}'
+          - name: dryRun
+            value: '{{"{{"}}inputs.parameters.dryRun}}'
+          - name: user
+            value: '{{"{{"}}inputs.parameters.user}}'
+          - name: reason
+            value: '{{"{{"}}inputs.parameters.reason}}'
         name: run
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
-      - args:
-        - run
-        command:
-        - rollcall
-        - print-log
-        env:
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: main
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
-      volumeMounts:
-      - mountPath: /out
-        name: out
-      - mountPath: /etc/rollcall/clusters
-        name: clusters
-        readOnly: true
-      - mountPath: /etc/rollcall/ca
-        name: ca
-        readOnly: true
-      - mountPath: /spool
-        name: spool
-    name: one-container
-    outputs:
-      parameters:
-      - globalName: result
-        name: result
-        value: ""
-      - globalName: proof
-        name: proof
-        valueFrom:
-          default: none
-          path: /spool/proof
-    retryStrategy:
-      backoff:
-        duration: 2s
-        factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
-      limit: "2"
-      retryPolicy: Always
-    volumes:
-    - emptyDir:
-        medium: Memory
-        sizeLimit: 1Mi
-      name: out
-    - name: clusters
-      secret:
-        optional: true
-        secretName: rollcall-clusters
-    - configMap:
-        name: rollcall-ca
-        optional: true
-      name: ca
-    - emptyDir:
-        medium: Memory
-        sizeLimit: 1Mi
-      name: spool
-    {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
+        template: scale-down
   ttlStrategy:
     secondsAfterCompletion: 86400
   workflowMetadata:
@@ -3747,7 +3934,7 @@ spec:
   artifactRepositoryRef:
     configMap: rollcall-artifacts
     key: none
-  entrypoint: remove
+  entrypoint: submit
   metrics:
     prometheus:
     - help: Duration of a Rollcall run in seconds, by operation and by how it ended.
@@ -3769,273 +3956,173 @@ spec:
       - key: status
         value: '{{"{{"}}workflow.status}}'
       name: rollcall_run_duration_seconds
-  onExit: end
-  podMetadata:
-    annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","sidecar.istio.io/inject":"false"}`) .Values.podAnnotations) }}
-    labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall","rollcall.dev/operation":"remove"}`)) }}
-  podSpecPatch: |
-    enableServiceLinks: false
-    automountServiceAccountToken: true
-    terminationGracePeriodSeconds: 30
-    initContainers:
-      - name: init
-        securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
-        resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
-    containers:
-      - name: wait
-        securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
-        resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
-  securityContext: {{ include "rollcall.podSecurity" (list . (fromYaml `{"fsGroup":65532,"runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}`)) }}
-  serviceAccountName: rollcall
   templates:
-  - annotations:
-      workflows.argoproj.io/description: |
-        Runs the steps in order.
-        Each step reads the current state first, so a retry repeats all steps under the same lock.
-    containerSet:
-      containers:
-      - command:
-        - run
-        env:
-        - name: ROLLCALL_OPERATION
-          value: remove
-        - name: ROLLCALL_NAMES
-          value: '{{"{{"}}workflow.parameters.names}}'
-        - name: ROLLCALL_ABANDON_DELEGATIONS
-          value: '{{"{{"}}workflow.parameters.abandonDelegations}}'
-        - name: ROLLCALL_SIGNED_TX
-          value: '{{"{{"}}workflow.parameters.signedTx}}'
-        - name: ROLLCALL_NETWORK
-          value: '{{"{{"}}workflow.parameters.network}}'
-        - name: ROLLCALL_LOCK_WAIT
-          value: '{{"{{"}}workflow.parameters.lockWait}}'
-        - name: ROLLCALL_READY_TIMEOUT
-          value: '{{"{{"}}workflow.parameters.readyTimeout}}'
-        - name: ROLLCALL_TROUBLE_AFTER
-          value: '{{"{{"}}workflow.parameters.troubleAfter}}'
-        - name: ROLLCALL_DRY_RUN
-          value: '{{"{{"}}workflow.parameters.dryRun}}'
-        - name: ROLLCALL_USER
-          value: '{{"{{"}}workflow.parameters.user}}'
-        - name: ROLLCALL_REASON
-          value: '{{"{{"}}workflow.parameters.reason}}'
-        - name: ROLLCALL_RUN_KIND
-          value: Workflow
-        - name: ROLLCALL_RUN_NAME
-          value: '{{"{{"}}workflow.name}}'
-        - name: ROLLCALL_RUN_UID
-          value: '{{"{{"}}workflow.uid}}'
-        - name: ROLLCALL_RUN_LABELS
-          value: '{{"{{"}}workflow.labels.json}}'
-        - name: ROLLCALL_POD
-          valueFrom:
-            fieldRef:
-              fieldPath: metadata.name
-        - name: ROLLCALL_HOST
-          valueFrom:
-            fieldRef:
-              fieldPath: spec.nodeName
-        - name: ROLLCALL_CLUSTER
-          valueFrom:
-            configMapKeyRef:
-              key: name
-              name: rollcall-cluster
-              optional: true
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: run
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
-      - args:
-        - run
-        command:
-        - rollcall
-        - print-log
-        env:
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: main
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
+  - activeDeadlineSeconds: 86400
+    annotations:
+      workflows.argoproj.io/description: Runs the steps in order. Each reads the current state first, so a retry repeats all of them.
+    container:
+      args:
+      - run
+      command:
+      - rollcall
+      - print-log
+      env:
+      - name: ROLLCALL_SPOOL
+        value: /spool
+      image: {{ include "rollcall.image" . | toJson }}
+      resources: {{ .Values.resources | toJson }}
+      securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
       volumeMounts:
-      - mountPath: /etc/rollcall/clusters
-        name: clusters
-        readOnly: true
-      - mountPath: /etc/rollcall/ca
-        name: ca
-        readOnly: true
       - mountPath: /spool
         name: spool
+      {{- with .Values.image.pullPolicy }}
+      imagePullPolicy: {{ toJson . }}
+      {{- end }}
+    inputs:
+      parameters:
+      - name: names
+      - default: "false"
+        name: abandonDelegations
+      - default: ""
+        name: signedTx
+      - default: ""
+        name: network
+      - default: 10m
+        name: lockWait
+      - default: 10m
+        name: readyTimeout
+      - default: 45s
+        name: troubleAfter
+      - default: "false"
+        name: dryRun
+      - default: ""
+        name: user
+      - default: ""
+        name: reason
+    metadata:
+      annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","sidecar.istio.io/inject":"false"}`) .Values.podAnnotations) }}
+      labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall","rollcall.dev/operation":"remove"}`)) }}
     name: remove
     outputs:
       parameters:
       - globalName: result
         name: result
-        value: ""
+        valueFrom:
+          default: the pod ended without a result
+          path: /spool/result
       - globalName: proof
         name: proof
         valueFrom:
           default: none
           path: /spool/proof
+      - globalName: report
+        name: report
+        valueFrom:
+          default: '{"phase":"Failed","message":"the pod ended without a result"}'
+          path: /spool/report
+    podSpecPatch: |
+      enableServiceLinks: false
+      automountServiceAccountToken: true
+      terminationGracePeriodSeconds: 30
+      initContainers:
+        - name: init
+          securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+          resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
+      containers:
+        - name: wait
+          securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+          resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
     retryStrategy:
       backoff:
         duration: 2s
         factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
+      expression: '!(lastRetry.message matches ''^main: Error [(]exit code [1-8][)]: '')'
       limit: "2"
       retryPolicy: Always
-    volumes:
-    - name: clusters
-      secret:
-        optional: true
-        secretName: rollcall-clusters
-    - configMap:
-        name: rollcall-ca
-        optional: true
-      name: ca
-    - emptyDir:
-        medium: Memory
-        sizeLimit: 1Mi
-      name: spool
-    {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
-  - annotations:
-      workflows.argoproj.io/description: Reports the result, and releases the lock of a run that was killed. Other runs release the lock themselves.
-    name: end
-    outputs:
-      parameters:
-      - globalName: result
-        name: result
+    securityContext: {{ include "rollcall.podSecurity" (list . (fromYaml `{"fsGroup":65532,"runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}`)) }}
+    serviceAccountName: rollcall
+    sidecars:
+    - command:
+      - run
+      env:
+      - name: ROLLCALL_OPERATION
+        value: remove
+      - name: ROLLCALL_NAMES
+        value: '{{"{{"}}inputs.parameters.names}}'
+      - name: ROLLCALL_ABANDON_DELEGATIONS
+        value: '{{"{{"}}inputs.parameters.abandonDelegations}}'
+      - name: ROLLCALL_SIGNED_TX
+        value: '{{"{{"}}inputs.parameters.signedTx}}'
+      - name: ROLLCALL_NETWORK
+        value: '{{"{{"}}inputs.parameters.network}}'
+      - name: ROLLCALL_LOCK_WAIT
+        value: '{{"{{"}}inputs.parameters.lockWait}}'
+      - name: ROLLCALL_READY_TIMEOUT
+        value: '{{"{{"}}inputs.parameters.readyTimeout}}'
+      - name: ROLLCALL_TROUBLE_AFTER
+        value: '{{"{{"}}inputs.parameters.troubleAfter}}'
+      - name: ROLLCALL_DRY_RUN
+        value: '{{"{{"}}inputs.parameters.dryRun}}'
+      - name: ROLLCALL_USER
+        value: '{{"{{"}}inputs.parameters.user}}'
+      - name: ROLLCALL_REASON
+        value: '{{"{{"}}inputs.parameters.reason}}'
+      - name: ROLLCALL_RUN_KIND
+        value: Workflow
+      - name: ROLLCALL_RUN_NAME
+        value: '{{"{{"}}workflow.name}}'
+      - name: ROLLCALL_RUN_UID
+        value: '{{"{{"}}workflow.uid}}'
+      - name: ROLLCALL_RUN_NODE
+        value: '{{"{{"}}node.name}}'
+      - name: ROLLCALL_RUN_LABELS
+        value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_POD
         valueFrom:
-          default: see the messages of the steps
-          expression: |
-            let decoded = fromJSON(fromBase64('{{"{{"}}=toBase64(workflow.failures)}}'));
-            let nodes = (type(decoded) == 'string' ? fromJSON(decoded) : decoded) ?? [];
-            let failed = sortBy(filter(nodes, .templateName != 'release-lock'), string(.finishedAt));
-            let cause = findLast(failed, .message matches '^[^{]*exit code [1-8][)]: [{]') ?? findLast(failed, .displayName matches '[(][0-9]+[)]$');
-            '{{"{{"}}=workflow.status}}' == 'Succeeded' ? 'succeeded' :
-            !(cause.message matches '^[^{]*[)]: [{]"exitCode":[1-9]') ? cause.message :
-            (let report = fromJSON(cause.message[indexOf(cause.message, '{'):]);
-            report.message endsWith ' ...' && report.next != nil ? report.message + '; ' + report.next : report.message)
-    steps:
-    - - continueOn:
-          error: true
-          failed: true
-        name: release-lock
-        template: release-lock
-        when: '{{"{{"}}=workflow.status != ''Succeeded'' && (!(workflow.failures matches ''exit code [1-8][)]: [{]'') || workflow.failures matches ''release-lock[(]'')}}'
-  - annotations:
-      workflows.argoproj.io/description: Releases the lock if this run still holds it, and records the failure.
-    containerSet:
-      containers:
-      - command:
-        - release-lock
-        env:
-        - name: ROLLCALL_OPERATION
-          value: remove
-        - name: ROLLCALL_NETWORK
-          value: '{{"{{"}}workflow.parameters.network}}'
-        - name: ROLLCALL_USER
-          value: '{{"{{"}}workflow.parameters.user}}'
-        - name: ROLLCALL_RUN_KIND
-          value: Workflow
-        - name: ROLLCALL_RUN_NAME
-          value: '{{"{{"}}workflow.name}}'
-        - name: ROLLCALL_RUN_UID
-          value: '{{"{{"}}workflow.uid}}'
-        - name: ROLLCALL_RUN_LABELS
-          value: '{{"{{"}}workflow.labels.json}}'
-        - name: ROLLCALL_POD
-          valueFrom:
-            fieldRef:
-              fieldPath: metadata.name
-        - name: ROLLCALL_HOST
-          valueFrom:
-            fieldRef:
-              fieldPath: spec.nodeName
-        - name: ROLLCALL_CLUSTER
-          valueFrom:
-            configMapKeyRef:
-              key: name
-              name: rollcall-cluster
-              optional: true
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
+          fieldRef:
+            fieldPath: metadata.name
+      - name: ROLLCALL_HOST
+        valueFrom:
+          fieldRef:
+            fieldPath: spec.nodeName
+      - name: ROLLCALL_CLUSTER
+        valueFrom:
+          configMapKeyRef:
+            key: name
+            name: rollcall-cluster
             optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: release-lock
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
-      - args:
-        - release-lock
-        command:
-        - rollcall
-        - print-log
-        env:
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: main
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
+      - name: ROLLCALL_SPOOL
+        value: /spool
+      - name: ROLLCALL_OUT
+        value: /spool/out
+      envFrom:
+      - configMapRef:
+          name: rollcall-settings
+          optional: true
+      - secretRef:
+          name: rollcall-settings
+          optional: true
+      image: {{ include "rollcall.image" . | toJson }}
+      name: run
+      resources: {{ .Values.resources | toJson }}
+      securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
       volumeMounts:
+      - mountPath: /spool
+        name: spool
       - mountPath: /etc/rollcall/clusters
         name: clusters
         readOnly: true
       - mountPath: /etc/rollcall/ca
         name: ca
         readOnly: true
-      - mountPath: /spool
-        name: spool
-    name: release-lock
-    retryStrategy:
-      backoff:
-        duration: 2s
-        factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
-      limit: "2"
-      retryPolicy: Always
+      {{- with .Values.image.pullPolicy }}
+      imagePullPolicy: {{ toJson . }}
+      {{- end }}
     volumes:
+    - emptyDir:
+        medium: Memory
+        sizeLimit: 2Mi
+      name: spool
     - name: clusters
       secret:
         optional: true
@@ -4044,11 +4131,56 @@ spec:
         name: rollcall-ca
         optional: true
       name: ca
-    - emptyDir:
-        medium: Memory
-        sizeLimit: 1Mi
-      name: spool
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
+  - annotations:
+      workflows.argoproj.io/description: Runs the template remove with the Workflow's parameters.
+    inputs:
+      parameters:
+      - name: names
+      - default: "false"
+        name: abandonDelegations
+      - default: ""
+        name: signedTx
+      - default: ""
+        name: network
+      - default: 10m
+        name: lockWait
+      - default: 10m
+        name: readyTimeout
+      - default: 45s
+        name: troubleAfter
+      - default: "false"
+        name: dryRun
+      - default: ""
+        name: user
+      - default: ""
+        name: reason
+    name: submit
+    steps:
+    - - arguments:
+          parameters:
+          - name: names
+            value: '{{"{{"}}inputs.parameters.names}}'
+          - name: abandonDelegations
+            value: '{{"{{"}}inputs.parameters.abandonDelegations}}'
+          - name: signedTx
+            value: '{{"{{"}}inputs.parameters.signedTx}}'
+          - name: network
+            value: '{{"{{"}}inputs.parameters.network}}'
+          - name: lockWait
+            value: '{{"{{"}}inputs.parameters.lockWait}}'
+          - name: readyTimeout
+            value: '{{"{{"}}inputs.parameters.readyTimeout}}'
+          - name: troubleAfter
+            value: '{{"{{"}}inputs.parameters.troubleAfter}}'
+          - name: dryRun
+            value: '{{"{{"}}inputs.parameters.dryRun}}'
+          - name: user
+            value: '{{"{{"}}inputs.parameters.user}}'
+          - name: reason
+            value: '{{"{{"}}inputs.parameters.reason}}'
+        name: run
+        template: remove
   ttlStrategy:
     secondsAfterCompletion: 86400
   workflowMetadata:
@@ -4118,7 +4250,7 @@ spec:
   artifactRepositoryRef:
     configMap: rollcall-artifacts
     key: none
-  entrypoint: replace
+  entrypoint: submit
   metrics:
     prometheus:
     - help: Duration of a Rollcall run in seconds, by operation and by how it ended.
@@ -4140,273 +4272,173 @@ spec:
       - key: status
         value: '{{"{{"}}workflow.status}}'
       name: rollcall_run_duration_seconds
-  onExit: end
-  podMetadata:
-    annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","sidecar.istio.io/inject":"false"}`) .Values.podAnnotations) }}
-    labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall","rollcall.dev/operation":"replace"}`)) }}
-  podSpecPatch: |
-    enableServiceLinks: false
-    automountServiceAccountToken: true
-    terminationGracePeriodSeconds: 30
-    initContainers:
-      - name: init
-        securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
-        resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
-    containers:
-      - name: wait
-        securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
-        resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
-  securityContext: {{ include "rollcall.podSecurity" (list . (fromYaml `{"fsGroup":65532,"runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}`)) }}
-  serviceAccountName: rollcall
   templates:
-  - annotations:
-      workflows.argoproj.io/description: |
-        Runs the steps in order.
-        Each step reads the current state first, so a retry repeats all steps under the same lock.
-    containerSet:
-      containers:
-      - command:
-        - run
-        env:
-        - name: ROLLCALL_OPERATION
-          value: replace
-        - name: ROLLCALL_NAMES
-          value: '{{"{{"}}workflow.parameters.names}}'
-        - name: ROLLCALL_ABANDON_DELEGATIONS
-          value: '{{"{{"}}workflow.parameters.abandonDelegations}}'
-        - name: ROLLCALL_SIGNED_TX
-          value: '{{"{{"}}workflow.parameters.signedTx}}'
-        - name: ROLLCALL_NETWORK
-          value: '{{"{{"}}workflow.parameters.network}}'
-        - name: ROLLCALL_LOCK_WAIT
-          value: '{{"{{"}}workflow.parameters.lockWait}}'
-        - name: ROLLCALL_READY_TIMEOUT
-          value: '{{"{{"}}workflow.parameters.readyTimeout}}'
-        - name: ROLLCALL_TROUBLE_AFTER
-          value: '{{"{{"}}workflow.parameters.troubleAfter}}'
-        - name: ROLLCALL_DRY_RUN
-          value: '{{"{{"}}workflow.parameters.dryRun}}'
-        - name: ROLLCALL_USER
-          value: '{{"{{"}}workflow.parameters.user}}'
-        - name: ROLLCALL_REASON
-          value: '{{"{{"}}workflow.parameters.reason}}'
-        - name: ROLLCALL_RUN_KIND
-          value: Workflow
-        - name: ROLLCALL_RUN_NAME
-          value: '{{"{{"}}workflow.name}}'
-        - name: ROLLCALL_RUN_UID
-          value: '{{"{{"}}workflow.uid}}'
-        - name: ROLLCALL_RUN_LABELS
-          value: '{{"{{"}}workflow.labels.json}}'
-        - name: ROLLCALL_POD
-          valueFrom:
-            fieldRef:
-              fieldPath: metadata.name
-        - name: ROLLCALL_HOST
-          valueFrom:
-            fieldRef:
-              fieldPath: spec.nodeName
-        - name: ROLLCALL_CLUSTER
-          valueFrom:
-            configMapKeyRef:
-              key: name
-              name: rollcall-cluster
-              optional: true
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: run
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
-      - args:
-        - run
-        command:
-        - rollcall
-        - print-log
-        env:
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: main
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
+  - activeDeadlineSeconds: 86400
+    annotations:
+      workflows.argoproj.io/description: Runs the steps in order. Each reads the current state first, so a retry repeats all of them.
+    container:
+      args:
+      - run
+      command:
+      - rollcall
+      - print-log
+      env:
+      - name: ROLLCALL_SPOOL
+        value: /spool
+      image: {{ include "rollcall.image" . | toJson }}
+      resources: {{ .Values.resources | toJson }}
+      securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
       volumeMounts:
-      - mountPath: /etc/rollcall/clusters
-        name: clusters
-        readOnly: true
-      - mountPath: /etc/rollcall/ca
-        name: ca
-        readOnly: true
       - mountPath: /spool
         name: spool
+      {{- with .Values.image.pullPolicy }}
+      imagePullPolicy: {{ toJson . }}
+      {{- end }}
+    inputs:
+      parameters:
+      - name: names
+      - default: "false"
+        name: abandonDelegations
+      - default: ""
+        name: signedTx
+      - default: ""
+        name: network
+      - default: 10m
+        name: lockWait
+      - default: 10m
+        name: readyTimeout
+      - default: 45s
+        name: troubleAfter
+      - default: "false"
+        name: dryRun
+      - default: ""
+        name: user
+      - default: ""
+        name: reason
+    metadata:
+      annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","sidecar.istio.io/inject":"false"}`) .Values.podAnnotations) }}
+      labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall","rollcall.dev/operation":"replace"}`)) }}
     name: replace
     outputs:
       parameters:
       - globalName: result
         name: result
-        value: ""
+        valueFrom:
+          default: the pod ended without a result
+          path: /spool/result
       - globalName: proof
         name: proof
         valueFrom:
           default: none
           path: /spool/proof
+      - globalName: report
+        name: report
+        valueFrom:
+          default: '{"phase":"Failed","message":"the pod ended without a result"}'
+          path: /spool/report
+    podSpecPatch: |
+      enableServiceLinks: false
+      automountServiceAccountToken: true
+      terminationGracePeriodSeconds: 30
+      initContainers:
+        - name: init
+          securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+          resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
+      containers:
+        - name: wait
+          securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+          resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
     retryStrategy:
       backoff:
         duration: 2s
         factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
+      expression: '!(lastRetry.message matches ''^main: Error [(]exit code [1-8][)]: '')'
       limit: "2"
       retryPolicy: Always
-    volumes:
-    - name: clusters
-      secret:
-        optional: true
-        secretName: rollcall-clusters
-    - configMap:
-        name: rollcall-ca
-        optional: true
-      name: ca
-    - emptyDir:
-        medium: Memory
-        sizeLimit: 1Mi
-      name: spool
-    {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
-  - annotations:
-      workflows.argoproj.io/description: Reports the result, and releases the lock of a run that was killed. Other runs release the lock themselves.
-    name: end
-    outputs:
-      parameters:
-      - globalName: result
-        name: result
+    securityContext: {{ include "rollcall.podSecurity" (list . (fromYaml `{"fsGroup":65532,"runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}`)) }}
+    serviceAccountName: rollcall
+    sidecars:
+    - command:
+      - run
+      env:
+      - name: ROLLCALL_OPERATION
+        value: replace
+      - name: ROLLCALL_NAMES
+        value: '{{"{{"}}inputs.parameters.names}}'
+      - name: ROLLCALL_ABANDON_DELEGATIONS
+        value: '{{"{{"}}inputs.parameters.abandonDelegations}}'
+      - name: ROLLCALL_SIGNED_TX
+        value: '{{"{{"}}inputs.parameters.signedTx}}'
+      - name: ROLLCALL_NETWORK
+        value: '{{"{{"}}inputs.parameters.network}}'
+      - name: ROLLCALL_LOCK_WAIT
+        value: '{{"{{"}}inputs.parameters.lockWait}}'
+      - name: ROLLCALL_READY_TIMEOUT
+        value: '{{"{{"}}inputs.parameters.readyTimeout}}'
+      - name: ROLLCALL_TROUBLE_AFTER
+        value: '{{"{{"}}inputs.parameters.troubleAfter}}'
+      - name: ROLLCALL_DRY_RUN
+        value: '{{"{{"}}inputs.parameters.dryRun}}'
+      - name: ROLLCALL_USER
+        value: '{{"{{"}}inputs.parameters.user}}'
+      - name: ROLLCALL_REASON
+        value: '{{"{{"}}inputs.parameters.reason}}'
+      - name: ROLLCALL_RUN_KIND
+        value: Workflow
+      - name: ROLLCALL_RUN_NAME
+        value: '{{"{{"}}workflow.name}}'
+      - name: ROLLCALL_RUN_UID
+        value: '{{"{{"}}workflow.uid}}'
+      - name: ROLLCALL_RUN_NODE
+        value: '{{"{{"}}node.name}}'
+      - name: ROLLCALL_RUN_LABELS
+        value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_POD
         valueFrom:
-          default: see the messages of the steps
-          expression: |
-            let decoded = fromJSON(fromBase64('{{"{{"}}=toBase64(workflow.failures)}}'));
-            let nodes = (type(decoded) == 'string' ? fromJSON(decoded) : decoded) ?? [];
-            let failed = sortBy(filter(nodes, .templateName != 'release-lock'), string(.finishedAt));
-            let cause = findLast(failed, .message matches '^[^{]*exit code [1-8][)]: [{]') ?? findLast(failed, .displayName matches '[(][0-9]+[)]$');
-            '{{"{{"}}=workflow.status}}' == 'Succeeded' ? 'succeeded' :
-            !(cause.message matches '^[^{]*[)]: [{]"exitCode":[1-9]') ? cause.message :
-            (let report = fromJSON(cause.message[indexOf(cause.message, '{'):]);
-            report.message endsWith ' ...' && report.next != nil ? report.message + '; ' + report.next : report.message)
-    steps:
-    - - continueOn:
-          error: true
-          failed: true
-        name: release-lock
-        template: release-lock
-        when: '{{"{{"}}=workflow.status != ''Succeeded'' && (!(workflow.failures matches ''exit code [1-8][)]: [{]'') || workflow.failures matches ''release-lock[(]'')}}'
-  - annotations:
-      workflows.argoproj.io/description: Releases the lock if this run still holds it, and records the failure.
-    containerSet:
-      containers:
-      - command:
-        - release-lock
-        env:
-        - name: ROLLCALL_OPERATION
-          value: replace
-        - name: ROLLCALL_NETWORK
-          value: '{{"{{"}}workflow.parameters.network}}'
-        - name: ROLLCALL_USER
-          value: '{{"{{"}}workflow.parameters.user}}'
-        - name: ROLLCALL_RUN_KIND
-          value: Workflow
-        - name: ROLLCALL_RUN_NAME
-          value: '{{"{{"}}workflow.name}}'
-        - name: ROLLCALL_RUN_UID
-          value: '{{"{{"}}workflow.uid}}'
-        - name: ROLLCALL_RUN_LABELS
-          value: '{{"{{"}}workflow.labels.json}}'
-        - name: ROLLCALL_POD
-          valueFrom:
-            fieldRef:
-              fieldPath: metadata.name
-        - name: ROLLCALL_HOST
-          valueFrom:
-            fieldRef:
-              fieldPath: spec.nodeName
-        - name: ROLLCALL_CLUSTER
-          valueFrom:
-            configMapKeyRef:
-              key: name
-              name: rollcall-cluster
-              optional: true
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
+          fieldRef:
+            fieldPath: metadata.name
+      - name: ROLLCALL_HOST
+        valueFrom:
+          fieldRef:
+            fieldPath: spec.nodeName
+      - name: ROLLCALL_CLUSTER
+        valueFrom:
+          configMapKeyRef:
+            key: name
+            name: rollcall-cluster
             optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: release-lock
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
-      - args:
-        - release-lock
-        command:
-        - rollcall
-        - print-log
-        env:
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: main
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
+      - name: ROLLCALL_SPOOL
+        value: /spool
+      - name: ROLLCALL_OUT
+        value: /spool/out
+      envFrom:
+      - configMapRef:
+          name: rollcall-settings
+          optional: true
+      - secretRef:
+          name: rollcall-settings
+          optional: true
+      image: {{ include "rollcall.image" . | toJson }}
+      name: run
+      resources: {{ .Values.resources | toJson }}
+      securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
       volumeMounts:
+      - mountPath: /spool
+        name: spool
       - mountPath: /etc/rollcall/clusters
         name: clusters
         readOnly: true
       - mountPath: /etc/rollcall/ca
         name: ca
         readOnly: true
-      - mountPath: /spool
-        name: spool
-    name: release-lock
-    retryStrategy:
-      backoff:
-        duration: 2s
-        factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
-      limit: "2"
-      retryPolicy: Always
+      {{- with .Values.image.pullPolicy }}
+      imagePullPolicy: {{ toJson . }}
+      {{- end }}
     volumes:
+    - emptyDir:
+        medium: Memory
+        sizeLimit: 2Mi
+      name: spool
     - name: clusters
       secret:
         optional: true
@@ -4415,11 +4447,56 @@ spec:
         name: rollcall-ca
         optional: true
       name: ca
-    - emptyDir:
-        medium: Memory
-        sizeLimit: 1Mi
-      name: spool
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
+  - annotations:
+      workflows.argoproj.io/description: Runs the template replace with the Workflow's parameters.
+    inputs:
+      parameters:
+      - name: names
+      - default: "false"
+        name: abandonDelegations
+      - default: ""
+        name: signedTx
+      - default: ""
+        name: network
+      - default: 10m
+        name: lockWait
+      - default: 10m
+        name: readyTimeout
+      - default: 45s
+        name: troubleAfter
+      - default: "false"
+        name: dryRun
+      - default: ""
+        name: user
+      - default: ""
+        name: reason
+    name: submit
+    steps:
+    - - arguments:
+          parameters:
+          - name: names
+            value: '{{"{{"}}inputs.parameters.names}}'
+          - name: abandonDelegations
+            value: '{{"{{"}}inputs.parameters.abandonDelegations}}'
+          - name: signedTx
+            value: '{{"{{"}}inputs.parameters.signedTx}}'
+          - name: network
+            value: '{{"{{"}}inputs.parameters.network}}'
+          - name: lockWait
+            value: '{{"{{"}}inputs.parameters.lockWait}}'
+          - name: readyTimeout
+            value: '{{"{{"}}inputs.parameters.readyTimeout}}'
+          - name: troubleAfter
+            value: '{{"{{"}}inputs.parameters.troubleAfter}}'
+          - name: dryRun
+            value: '{{"{{"}}inputs.parameters.dryRun}}'
+          - name: user
+            value: '{{"{{"}}inputs.parameters.user}}'
+          - name: reason
+            value: '{{"{{"}}inputs.parameters.reason}}'
+        name: run
+        template: replace
   ttlStrategy:
     secondsAfterCompletion: 86400
   workflowMetadata:
@@ -4498,7 +4575,7 @@ spec:
   artifactRepositoryRef:
     configMap: rollcall-artifacts
     key: none
-  entrypoint: roll
+  entrypoint: submit
   metrics:
     prometheus:
     - help: Duration of a Rollcall run in seconds, by operation and by how it ended.
@@ -4520,275 +4597,178 @@ spec:
       - key: status
         value: '{{"{{"}}workflow.status}}'
       name: rollcall_run_duration_seconds
-  onExit: end
-  podMetadata:
-    annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","sidecar.istio.io/inject":"false"}`) .Values.podAnnotations) }}
-    labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall","rollcall.dev/operation":"roll"}`)) }}
-  podSpecPatch: |
-    enableServiceLinks: false
-    automountServiceAccountToken: true
-    terminationGracePeriodSeconds: 30
-    initContainers:
-      - name: init
-        securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
-        resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
-    containers:
-      - name: wait
-        securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
-        resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
-  securityContext: {{ include "rollcall.podSecurity" (list . (fromYaml `{"fsGroup":65532,"runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}`)) }}
-  serviceAccountName: rollcall
   templates:
-  - annotations:
-      workflows.argoproj.io/description: |
-        Runs the steps in order.
-        Each step reads the current state first, so a retry repeats all steps under the same lock.
-    containerSet:
-      containers:
-      - command:
-        - run
-        env:
-        - name: ROLLCALL_OPERATION
-          value: roll
-        - name: ROLLCALL_NAMES
-          value: '{{"{{"}}workflow.parameters.names}}'
-        - name: ROLLCALL_AT_ONCE
-          value: '{{"{{"}}workflow.parameters.atOnce}}'
-        - name: ROLLCALL_NO_ROLLBACK
-          value: '{{"{{"}}workflow.parameters.noRollback}}'
-        - name: ROLLCALL_ALLOW_PAUSE
-          value: '{{"{{"}}workflow.parameters.allowPause}}'
-        - name: ROLLCALL_NETWORK
-          value: '{{"{{"}}workflow.parameters.network}}'
-        - name: ROLLCALL_LOCK_WAIT
-          value: '{{"{{"}}workflow.parameters.lockWait}}'
-        - name: ROLLCALL_READY_TIMEOUT
-          value: '{{"{{"}}workflow.parameters.readyTimeout}}'
-        - name: ROLLCALL_TROUBLE_AFTER
-          value: '{{"{{"}}workflow.parameters.troubleAfter}}'
-        - name: ROLLCALL_DRY_RUN
-          value: '{{"{{"}}workflow.parameters.dryRun}}'
-        - name: ROLLCALL_USER
-          value: '{{"{{"}}workflow.parameters.user}}'
-        - name: ROLLCALL_REASON
-          value: '{{"{{"}}workflow.parameters.reason}}'
-        - name: ROLLCALL_RUN_KIND
-          value: Workflow
-        - name: ROLLCALL_RUN_NAME
-          value: '{{"{{"}}workflow.name}}'
-        - name: ROLLCALL_RUN_UID
-          value: '{{"{{"}}workflow.uid}}'
-        - name: ROLLCALL_RUN_LABELS
-          value: '{{"{{"}}workflow.labels.json}}'
-        - name: ROLLCALL_POD
-          valueFrom:
-            fieldRef:
-              fieldPath: metadata.name
-        - name: ROLLCALL_HOST
-          valueFrom:
-            fieldRef:
-              fieldPath: spec.nodeName
-        - name: ROLLCALL_CLUSTER
-          valueFrom:
-            configMapKeyRef:
-              key: name
-              name: rollcall-cluster
-              optional: true
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: run
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
-      - args:
-        - run
-        command:
-        - rollcall
-        - print-log
-        env:
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: main
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
+  - activeDeadlineSeconds: 86400
+    annotations:
+      workflows.argoproj.io/description: Runs the steps in order. Each reads the current state first, so a retry repeats all of them.
+    container:
+      args:
+      - run
+      command:
+      - rollcall
+      - print-log
+      env:
+      - name: ROLLCALL_SPOOL
+        value: /spool
+      image: {{ include "rollcall.image" . | toJson }}
+      resources: {{ .Values.resources | toJson }}
+      securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
       volumeMounts:
-      - mountPath: /etc/rollcall/clusters
-        name: clusters
-        readOnly: true
-      - mountPath: /etc/rollcall/ca
-        name: ca
-        readOnly: true
       - mountPath: /spool
         name: spool
+      {{- with .Values.image.pullPolicy }}
+      imagePullPolicy: {{ toJson . }}
+      {{- end }}
+    inputs:
+      parameters:
+      - default: ""
+        name: names
+      - default: "1"
+        name: atOnce
+      - default: "false"
+        name: noRollback
+      - default: "false"
+        name: allowPause
+      - default: ""
+        name: network
+      - default: 10m
+        name: lockWait
+      - default: 10m
+        name: readyTimeout
+      - default: 45s
+        name: troubleAfter
+      - default: "false"
+        name: dryRun
+      - default: ""
+        name: user
+      - default: ""
+        name: reason
+    metadata:
+      annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","sidecar.istio.io/inject":"false"}`) .Values.podAnnotations) }}
+      labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall","rollcall.dev/operation":"roll"}`)) }}
     name: roll
     outputs:
       parameters:
       - globalName: result
         name: result
-        value: ""
+        valueFrom:
+          default: the pod ended without a result
+          path: /spool/result
       - globalName: proof
         name: proof
         valueFrom:
           default: none
           path: /spool/proof
+      - globalName: report
+        name: report
+        valueFrom:
+          default: '{"phase":"Failed","message":"the pod ended without a result"}'
+          path: /spool/report
+    podSpecPatch: |
+      enableServiceLinks: false
+      automountServiceAccountToken: true
+      terminationGracePeriodSeconds: 30
+      initContainers:
+        - name: init
+          securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+          resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
+      containers:
+        - name: wait
+          securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+          resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
     retryStrategy:
       backoff:
         duration: 2s
         factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
+      expression: '!(lastRetry.message matches ''^main: Error [(]exit code [1-8][)]: '')'
       limit: "2"
       retryPolicy: Always
-    volumes:
-    - name: clusters
-      secret:
-        optional: true
-        secretName: rollcall-clusters
-    - configMap:
-        name: rollcall-ca
-        optional: true
-      name: ca
-    - emptyDir:
-        medium: Memory
-        sizeLimit: 1Mi
-      name: spool
-    {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
-  - annotations:
-      workflows.argoproj.io/description: Reports the result, and releases the lock of a run that was killed. Other runs release the lock themselves.
-    name: end
-    outputs:
-      parameters:
-      - globalName: result
-        name: result
+    securityContext: {{ include "rollcall.podSecurity" (list . (fromYaml `{"fsGroup":65532,"runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}`)) }}
+    serviceAccountName: rollcall
+    sidecars:
+    - command:
+      - run
+      env:
+      - name: ROLLCALL_OPERATION
+        value: roll
+      - name: ROLLCALL_NAMES
+        value: '{{"{{"}}inputs.parameters.names}}'
+      - name: ROLLCALL_AT_ONCE
+        value: '{{"{{"}}inputs.parameters.atOnce}}'
+      - name: ROLLCALL_NO_ROLLBACK
+        value: '{{"{{"}}inputs.parameters.noRollback}}'
+      - name: ROLLCALL_ALLOW_PAUSE
+        value: '{{"{{"}}inputs.parameters.allowPause}}'
+      - name: ROLLCALL_NETWORK
+        value: '{{"{{"}}inputs.parameters.network}}'
+      - name: ROLLCALL_LOCK_WAIT
+        value: '{{"{{"}}inputs.parameters.lockWait}}'
+      - name: ROLLCALL_READY_TIMEOUT
+        value: '{{"{{"}}inputs.parameters.readyTimeout}}'
+      - name: ROLLCALL_TROUBLE_AFTER
+        value: '{{"{{"}}inputs.parameters.troubleAfter}}'
+      - name: ROLLCALL_DRY_RUN
+        value: '{{"{{"}}inputs.parameters.dryRun}}'
+      - name: ROLLCALL_USER
+        value: '{{"{{"}}inputs.parameters.user}}'
+      - name: ROLLCALL_REASON
+        value: '{{"{{"}}inputs.parameters.reason}}'
+      - name: ROLLCALL_RUN_KIND
+        value: Workflow
+      - name: ROLLCALL_RUN_NAME
+        value: '{{"{{"}}workflow.name}}'
+      - name: ROLLCALL_RUN_UID
+        value: '{{"{{"}}workflow.uid}}'
+      - name: ROLLCALL_RUN_NODE
+        value: '{{"{{"}}node.name}}'
+      - name: ROLLCALL_RUN_LABELS
+        value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_POD
         valueFrom:
-          default: see the messages of the steps
-          expression: |
-            let decoded = fromJSON(fromBase64('{{"{{"}}=toBase64(workflow.failures)}}'));
-            let nodes = (type(decoded) == 'string' ? fromJSON(decoded) : decoded) ?? [];
-            let failed = sortBy(filter(nodes, .templateName != 'release-lock'), string(.finishedAt));
-            let cause = findLast(failed, .message matches '^[^{]*exit code [1-8][)]: [{]') ?? findLast(failed, .displayName matches '[(][0-9]+[)]$');
-            '{{"{{"}}=workflow.status}}' == 'Succeeded' ? 'succeeded' :
-            !(cause.message matches '^[^{]*[)]: [{]"exitCode":[1-9]') ? cause.message :
-            (let report = fromJSON(cause.message[indexOf(cause.message, '{'):]);
-            report.message endsWith ' ...' && report.next != nil ? report.message + '; ' + report.next : report.message)
-    steps:
-    - - continueOn:
-          error: true
-          failed: true
-        name: release-lock
-        template: release-lock
-        when: '{{"{{"}}=workflow.status != ''Succeeded'' && (!(workflow.failures matches ''exit code [1-8][)]: [{]'') || workflow.failures matches ''release-lock[(]'')}}'
-  - annotations:
-      workflows.argoproj.io/description: Releases the lock if this run still holds it, and records the failure.
-    containerSet:
-      containers:
-      - command:
-        - release-lock
-        env:
-        - name: ROLLCALL_OPERATION
-          value: roll
-        - name: ROLLCALL_NETWORK
-          value: '{{"{{"}}workflow.parameters.network}}'
-        - name: ROLLCALL_USER
-          value: '{{"{{"}}workflow.parameters.user}}'
-        - name: ROLLCALL_RUN_KIND
-          value: Workflow
-        - name: ROLLCALL_RUN_NAME
-          value: '{{"{{"}}workflow.name}}'
-        - name: ROLLCALL_RUN_UID
-          value: '{{"{{"}}workflow.uid}}'
-        - name: ROLLCALL_RUN_LABELS
-          value: '{{"{{"}}workflow.labels.json}}'
-        - name: ROLLCALL_POD
-          valueFrom:
-            fieldRef:
-              fieldPath: metadata.name
-        - name: ROLLCALL_HOST
-          valueFrom:
-            fieldRef:
-              fieldPath: spec.nodeName
-        - name: ROLLCALL_CLUSTER
-          valueFrom:
-            configMapKeyRef:
-              key: name
-              name: rollcall-cluster
-              optional: true
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
+          fieldRef:
+            fieldPath: metadata.name
+      - name: ROLLCALL_HOST
+        valueFrom:
+          fieldRef:
+            fieldPath: spec.nodeName
+      - name: ROLLCALL_CLUSTER
+        valueFrom:
+          configMapKeyRef:
+            key: name
+            name: rollcall-cluster
             optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: release-lock
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
-      - args:
-        - release-lock
-        command:
-        - rollcall
-        - print-log
-        env:
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: main
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
+      - name: ROLLCALL_SPOOL
+        value: /spool
+      - name: ROLLCALL_OUT
+        value: /spool/out
+      envFrom:
+      - configMapRef:
+          name: rollcall-settings
+          optional: true
+      - secretRef:
+          name: rollcall-settings
+          optional: true
+      image: {{ include "rollcall.image" . | toJson }}
+      name: run
+      resources: {{ .Values.resources | toJson }}
+      securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
       volumeMounts:
+      - mountPath: /spool
+        name: spool
       - mountPath: /etc/rollcall/clusters
         name: clusters
         readOnly: true
       - mountPath: /etc/rollcall/ca
         name: ca
         readOnly: true
-      - mountPath: /spool
-        name: spool
-    name: release-lock
-    retryStrategy:
-      backoff:
-        duration: 2s
-        factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
-      limit: "2"
-      retryPolicy: Always
+      {{- with .Values.image.pullPolicy }}
+      imagePullPolicy: {{ toJson . }}
+      {{- end }}
     volumes:
+    - emptyDir:
+        medium: Memory
+        sizeLimit: 2Mi
+      name: spool
     - name: clusters
       secret:
         optional: true
@@ -4797,11 +4777,61 @@ spec:
         name: rollcall-ca
         optional: true
       name: ca
-    - emptyDir:
-        medium: Memory
-        sizeLimit: 1Mi
-      name: spool
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
+  - annotations:
+      workflows.argoproj.io/description: Runs the template roll with the Workflow's parameters.
+    inputs:
+      parameters:
+      - default: ""
+        name: names
+      - default: "1"
+        name: atOnce
+      - default: "false"
+        name: noRollback
+      - default: "false"
+        name: allowPause
+      - default: ""
+        name: network
+      - default: 10m
+        name: lockWait
+      - default: 10m
+        name: readyTimeout
+      - default: 45s
+        name: troubleAfter
+      - default: "false"
+        name: dryRun
+      - default: ""
+        name: user
+      - default: ""
+        name: reason
+    name: submit
+    steps:
+    - - arguments:
+          parameters:
+          - name: names
+            value: '{{"{{"}}inputs.parameters.names}}'
+          - name: atOnce
+            value: '{{"{{"}}inputs.parameters.atOnce}}'
+          - name: noRollback
+            value: '{{"{{"}}inputs.parameters.noRollback}}'
+          - name: allowPause
+            value: '{{"{{"}}inputs.parameters.allowPause}}'
+          - name: network
+            value: '{{"{{"}}inputs.parameters.network}}'
+          - name: lockWait
+            value: '{{"{{"}}inputs.parameters.lockWait}}'
+          - name: readyTimeout
+            value: '{{"{{"}}inputs.parameters.readyTimeout}}'
+          - name: troubleAfter
+            value: '{{"{{"}}inputs.parameters.troubleAfter}}'
+          - name: dryRun
+            value: '{{"{{"}}inputs.parameters.dryRun}}'
+          - name: user
+            value: '{{"{{"}}inputs.parameters.user}}'
+          - name: reason
+            value: '{{"{{"}}inputs.parameters.reason}}'
+        name: run
+        template: roll
   ttlStrategy:
     secondsAfterCompletion: 86400
   workflowMetadata:
@@ -4902,316 +4932,181 @@ spec:
       - key: status
         value: '{{"{{"}}workflow.status}}'
       name: rollcall_run_duration_seconds
-  onExit: end
-  podMetadata:
-    annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","sidecar.istio.io/inject":"false"}`) .Values.podAnnotations) }}
-    labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall","rollcall.dev/operation":"upgrade"}`)) }}
-  podSpecPatch: |
-    enableServiceLinks: false
-    automountServiceAccountToken: true
-    terminationGracePeriodSeconds: 30
-    initContainers:
-      - name: init
-        securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
-        resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
-    containers:
-      - name: wait
-        securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
-        resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
-  securityContext: {{ include "rollcall.podSecurity" (list . (fromYaml `{"fsGroup":65532,"runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}`)) }}
-  serviceAccountName: rollcall
   templates:
-  - annotations:
-      workflows.argoproj.io/description: |
-        Runs the steps in order.
-        Each step reads the current state first, so a retry repeats all steps under the same lock.
-    containerSet:
-      containers:
-      - command:
-        - run
-        env:
-        - name: ROLLCALL_OPERATION
-          value: upgrade
-        - name: ROLLCALL_IMAGE
-          value: '{{"{{"}}workflow.parameters.image}}'
-        - name: ROLLCALL_HEIGHT
-          value: '{{"{{"}}workflow.parameters.height}}'
-        - name: ROLLCALL_PROPOSE
-          value: '{{"{{"}}workflow.parameters.propose}}'
-        - name: ROLLCALL_HALT_HEIGHT
-          value: '{{"{{"}}workflow.parameters.haltHeight}}'
-        - name: ROLLCALL_ALLOW_PAUSE
-          value: '{{"{{"}}workflow.parameters.allowPause}}'
-        - name: ROLLCALL_NETWORK
-          value: '{{"{{"}}workflow.parameters.network}}'
-        - name: ROLLCALL_LOCK_WAIT
-          value: '{{"{{"}}workflow.parameters.lockWait}}'
-        - name: ROLLCALL_READY_TIMEOUT
-          value: '{{"{{"}}workflow.parameters.readyTimeout}}'
-        - name: ROLLCALL_TROUBLE_AFTER
-          value: '{{"{{"}}workflow.parameters.troubleAfter}}'
-        - name: ROLLCALL_DRY_RUN
-          value: '{{"{{"}}workflow.parameters.dryRun}}'
-        - name: ROLLCALL_USER
-          value: '{{"{{"}}workflow.parameters.user}}'
-        - name: ROLLCALL_REASON
-          value: '{{"{{"}}workflow.parameters.reason}}'
-        - name: ROLLCALL_RUN_KIND
-          value: Workflow
-        - name: ROLLCALL_RUN_NAME
-          value: '{{"{{"}}workflow.name}}'
-        - name: ROLLCALL_RUN_UID
-          value: '{{"{{"}}workflow.uid}}'
-        - name: ROLLCALL_RUN_LABELS
-          value: '{{"{{"}}workflow.labels.json}}'
-        - name: ROLLCALL_OUT
-          value: /out
-        - name: ROLLCALL_POD
-          valueFrom:
-            fieldRef:
-              fieldPath: metadata.name
-        - name: ROLLCALL_HOST
-          valueFrom:
-            fieldRef:
-              fieldPath: spec.nodeName
-        - name: ROLLCALL_CLUSTER
-          valueFrom:
-            configMapKeyRef:
-              key: name
-              name: rollcall-cluster
-              optional: true
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: run
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
-      - args:
-        - run
-        command:
-        - rollcall
-        - print-log
-        env:
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: main
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
+  - activeDeadlineSeconds: 31536000
+    annotations:
+      workflows.argoproj.io/description: Runs the steps in order. Each reads the current state first, so a retry repeats all of them.
+    container:
+      args:
+      - run
+      command:
+      - rollcall
+      - print-log
+      env:
+      - name: ROLLCALL_SPOOL
+        value: /spool
+      image: {{ include "rollcall.image" . | toJson }}
+      resources: {{ .Values.resources | toJson }}
+      securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
       volumeMounts:
-      - mountPath: /out
-        name: out
-      - mountPath: /etc/rollcall/clusters
-        name: clusters
-        readOnly: true
-      - mountPath: /etc/rollcall/ca
-        name: ca
-        readOnly: true
       - mountPath: /spool
         name: spool
+      {{- with .Values.image.pullPolicy }}
+      imagePullPolicy: {{ toJson . }}
+      {{- end }}
+    inputs:
+      parameters:
+      - default: ""
+        name: image
+      - default: ""
+        name: height
+      - default: ""
+        name: propose
+      - default: ""
+        name: haltHeight
+      - default: "false"
+        name: allowPause
+      - default: ""
+        name: network
+      - default: 10m
+        name: lockWait
+      - default: 1h
+        name: readyTimeout
+      - default: 45s
+        name: troubleAfter
+      - default: "false"
+        name: dryRun
+      - default: ""
+        name: user
+      - default: ""
+        name: reason
+    metadata:
+      annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","sidecar.istio.io/inject":"false"}`) .Values.podAnnotations) }}
+      labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall","rollcall.dev/operation":"upgrade"}`)) }}
     name: run
     outputs:
       parameters:
       - globalName: result
         name: result
-        value: ""
+        valueFrom:
+          default: the pod ended without a result
+          path: /spool/result
       - globalName: proof
         name: proof
         valueFrom:
           default: none
           path: /spool/proof
+      - globalName: report
+        name: report
+        valueFrom:
+          default: '{"phase":"Failed","message":"the pod ended without a result"}'
+          path: /spool/report
+    podSpecPatch: |
+      enableServiceLinks: false
+      automountServiceAccountToken: true
+      terminationGracePeriodSeconds: 30
+      initContainers:
+        - name: init
+          securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+          resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
+      containers:
+        - name: wait
+          securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+          resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
     retryStrategy:
       backoff:
         duration: 2s
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
+      expression: '!(lastRetry.message matches ''^main: Error [(]exit code [1-8][)]: '')'
       limit: "400"
       retryPolicy: Always
-    volumes:
-    - emptyDir:
-        medium: Memory
-        sizeLimit: 1Mi
-      name: out
-    - name: clusters
-      secret:
-        optional: true
-        secretName: rollcall-clusters
-    - configMap:
-        name: rollcall-ca
-        optional: true
-      name: ca
-    - emptyDir:
-        medium: Memory
-        sizeLimit: 1Mi
-      name: spool
-    {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
-  - annotations:
-      workflows.argoproj.io/description: Pulls and tests the image on each Kubernetes node, and then runs the upgrade.
-    name: upgrade
-    steps:
-    - - name: find-machines
-        template: find-machines
-    - - arguments:
-          parameters:
-          - name: machine
-            value: '{{"{{"}}item.machine}}'
-          - name: fallback
-            value: '{{"{{"}}item.fallback}}'
-          - name: image
-            value: '{{"{{"}}item.image}}'
-          - name: pod
-            value: '{{"{{"}}steps.find-machines.outputs.parameters.pod}}'
-        name: try-image
-        template: try-image
-        withParam: '{{"{{"}}steps.find-machines.outputs.parameters.machines}}'
-    - - name: run
-        template: run
-  - annotations:
-      workflows.argoproj.io/description: Lists the Kubernetes nodes that run validators; none if the chain has already halted.
-    containerSet:
-      containers:
-      - command:
-        - find-machines
-        env:
-        - name: ROLLCALL_OPERATION
-          value: upgrade
-        - name: ROLLCALL_IMAGE
-          value: '{{"{{"}}workflow.parameters.image}}'
-        - name: ROLLCALL_HEIGHT
-          value: '{{"{{"}}workflow.parameters.height}}'
-        - name: ROLLCALL_PROPOSE
-          value: '{{"{{"}}workflow.parameters.propose}}'
-        - name: ROLLCALL_HALT_HEIGHT
-          value: '{{"{{"}}workflow.parameters.haltHeight}}'
-        - name: ROLLCALL_ALLOW_PAUSE
-          value: '{{"{{"}}workflow.parameters.allowPause}}'
-        - name: ROLLCALL_NETWORK
-          value: '{{"{{"}}workflow.parameters.network}}'
-        - name: ROLLCALL_LOCK_WAIT
-          value: '{{"{{"}}workflow.parameters.lockWait}}'
-        - name: ROLLCALL_READY_TIMEOUT
-          value: '{{"{{"}}workflow.parameters.readyTimeout}}'
-        - name: ROLLCALL_TROUBLE_AFTER
-          value: '{{"{{"}}workflow.parameters.troubleAfter}}'
-        - name: ROLLCALL_DRY_RUN
-          value: '{{"{{"}}workflow.parameters.dryRun}}'
-        - name: ROLLCALL_USER
-          value: '{{"{{"}}workflow.parameters.user}}'
-        - name: ROLLCALL_REASON
-          value: '{{"{{"}}workflow.parameters.reason}}'
-        - name: ROLLCALL_RUN_KIND
-          value: Workflow
-        - name: ROLLCALL_RUN_NAME
-          value: '{{"{{"}}workflow.name}}'
-        - name: ROLLCALL_RUN_UID
-          value: '{{"{{"}}workflow.uid}}'
-        - name: ROLLCALL_RUN_LABELS
-          value: '{{"{{"}}workflow.labels.json}}'
-        - name: ROLLCALL_OUT
-          value: /out
-        - name: ROLLCALL_POD
-          valueFrom:
-            fieldRef:
-              fieldPath: metadata.name
-        - name: ROLLCALL_HOST
-          valueFrom:
-            fieldRef:
-              fieldPath: spec.nodeName
-        - name: ROLLCALL_CLUSTER
-          valueFrom:
-            configMapKeyRef:
-              key: name
-              name: rollcall-cluster
-              optional: true
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
+    securityContext: {{ include "rollcall.podSecurity" (list . (fromYaml `{"fsGroup":65532,"runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}`)) }}
+    serviceAccountName: rollcall
+    sidecars:
+    - command:
+      - run
+      env:
+      - name: ROLLCALL_OPERATION
+        value: upgrade
+      - name: ROLLCALL_IMAGE
+        value: '{{"{{"}}inputs.parameters.image}}'
+      - name: ROLLCALL_HEIGHT
+        value: '{{"{{"}}inputs.parameters.height}}'
+      - name: ROLLCALL_PROPOSE
+        value: '{{"{{"}}inputs.parameters.propose}}'
+      - name: ROLLCALL_HALT_HEIGHT
+        value: '{{"{{"}}inputs.parameters.haltHeight}}'
+      - name: ROLLCALL_ALLOW_PAUSE
+        value: '{{"{{"}}inputs.parameters.allowPause}}'
+      - name: ROLLCALL_NETWORK
+        value: '{{"{{"}}inputs.parameters.network}}'
+      - name: ROLLCALL_LOCK_WAIT
+        value: '{{"{{"}}inputs.parameters.lockWait}}'
+      - name: ROLLCALL_READY_TIMEOUT
+        value: '{{"{{"}}inputs.parameters.readyTimeout}}'
+      - name: ROLLCALL_TROUBLE_AFTER
+        value: '{{"{{"}}inputs.parameters.troubleAfter}}'
+      - name: ROLLCALL_DRY_RUN
+        value: '{{"{{"}}inputs.parameters.dryRun}}'
+      - name: ROLLCALL_USER
+        value: '{{"{{"}}inputs.parameters.user}}'
+      - name: ROLLCALL_REASON
+        value: '{{"{{"}}inputs.parameters.reason}}'
+      - name: ROLLCALL_RUN_KIND
+        value: Workflow
+      - name: ROLLCALL_RUN_NAME
+        value: '{{"{{"}}workflow.name}}'
+      - name: ROLLCALL_RUN_UID
+        value: '{{"{{"}}workflow.uid}}'
+      - name: ROLLCALL_RUN_NODE
+        value: '{{"{{"}}node.name}}'
+      - name: ROLLCALL_RUN_LABELS
+        value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_POD
+        valueFrom:
+          fieldRef:
+            fieldPath: metadata.name
+      - name: ROLLCALL_HOST
+        valueFrom:
+          fieldRef:
+            fieldPath: spec.nodeName
+      - name: ROLLCALL_CLUSTER
+        valueFrom:
+          configMapKeyRef:
+            key: name
+            name: rollcall-cluster
             optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: find-machines
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
-      - args:
-        - find-machines
-        command:
-        - rollcall
-        - print-log
-        env:
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: main
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
+      - name: ROLLCALL_SPOOL
+        value: /spool
+      - name: ROLLCALL_OUT
+        value: /spool/out
+      envFrom:
+      - configMapRef:
+          name: rollcall-settings
+          optional: true
+      - secretRef:
+          name: rollcall-settings
+          optional: true
+      image: {{ include "rollcall.image" . | toJson }}
+      name: run
+      resources: {{ .Values.resources | toJson }}
+      securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
       volumeMounts:
-      - mountPath: /out
-        name: out
+      - mountPath: /spool
+        name: spool
       - mountPath: /etc/rollcall/clusters
         name: clusters
         readOnly: true
       - mountPath: /etc/rollcall/ca
         name: ca
         readOnly: true
-      - mountPath: /spool
-        name: spool
-    name: find-machines
-    outputs:
-      parameters:
-      - name: machines
-        valueFrom:
-          path: /out/machines
-      - name: pod
-        valueFrom:
-          path: /out/pod
-    retryStrategy:
-      backoff:
-        duration: 2s
-        factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
-      limit: "2"
-      retryPolicy: Always
+      {{- with .Values.image.pullPolicy }}
+      imagePullPolicy: {{ toJson . }}
+      {{- end }}
     volumes:
     - emptyDir:
         medium: Memory
-        sizeLimit: 1Mi
-      name: out
+        sizeLimit: 2Mi
+      name: spool
     - name: clusters
       secret:
         optional: true
@@ -5220,10 +5115,198 @@ spec:
         name: rollcall-ca
         optional: true
       name: ca
+    {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
+  - activeDeadlineSeconds: 86400
+    annotations:
+      workflows.argoproj.io/description: Lists the Kubernetes nodes that run validators; none if the chain has already halted.
+    container:
+      args:
+      - find-machines
+      command:
+      - rollcall
+      - print-log
+      env:
+      - name: ROLLCALL_SPOOL
+        value: /spool
+      image: {{ include "rollcall.image" . | toJson }}
+      resources: {{ .Values.resources | toJson }}
+      securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
+      volumeMounts:
+      - mountPath: /spool
+        name: spool
+      {{- with .Values.image.pullPolicy }}
+      imagePullPolicy: {{ toJson . }}
+      {{- end }}
+    inputs:
+      parameters:
+      - default: ""
+        name: image
+      - default: ""
+        name: height
+      - default: ""
+        name: propose
+      - default: ""
+        name: haltHeight
+      - default: "false"
+        name: allowPause
+      - default: ""
+        name: network
+      - default: 10m
+        name: lockWait
+      - default: 1h
+        name: readyTimeout
+      - default: 45s
+        name: troubleAfter
+      - default: "false"
+        name: dryRun
+      - default: ""
+        name: user
+      - default: ""
+        name: reason
+    metadata:
+      annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","sidecar.istio.io/inject":"false"}`) .Values.podAnnotations) }}
+      labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall","rollcall.dev/operation":"upgrade"}`)) }}
+    name: find-machines
+    outputs:
+      parameters:
+      - globalName: result
+        name: result
+        valueFrom:
+          default: the pod ended without a result
+          path: /spool/result
+      - globalName: proof
+        name: proof
+        valueFrom:
+          default: none
+          path: /spool/proof
+      - globalName: report
+        name: report
+        valueFrom:
+          default: '{"phase":"Failed","message":"the pod ended without a result"}'
+          path: /spool/report
+      - name: machines
+        valueFrom:
+          default: ""
+          path: /spool/out/machines
+      - name: pod
+        valueFrom:
+          default: ""
+          path: /spool/out/pod
+    podSpecPatch: |
+      enableServiceLinks: false
+      automountServiceAccountToken: true
+      terminationGracePeriodSeconds: 30
+      initContainers:
+        - name: init
+          securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+          resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
+      containers:
+        - name: wait
+          securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+          resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
+    retryStrategy:
+      backoff:
+        duration: 2s
+        factor: 7
+      expression: '!(lastRetry.message matches ''^main: Error [(]exit code [1-8][)]: '')'
+      limit: "2"
+      retryPolicy: Always
+    securityContext: {{ include "rollcall.podSecurity" (list . (fromYaml `{"fsGroup":65532,"runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}`)) }}
+    serviceAccountName: rollcall
+    sidecars:
+    - command:
+      - find-machines
+      env:
+      - name: ROLLCALL_OPERATION
+        value: upgrade
+      - name: ROLLCALL_IMAGE
+        value: '{{"{{"}}inputs.parameters.image}}'
+      - name: ROLLCALL_HEIGHT
+        value: '{{"{{"}}inputs.parameters.height}}'
+      - name: ROLLCALL_PROPOSE
+        value: '{{"{{"}}inputs.parameters.propose}}'
+      - name: ROLLCALL_HALT_HEIGHT
+        value: '{{"{{"}}inputs.parameters.haltHeight}}'
+      - name: ROLLCALL_ALLOW_PAUSE
+        value: '{{"{{"}}inputs.parameters.allowPause}}'
+      - name: ROLLCALL_NETWORK
+        value: '{{"{{"}}inputs.parameters.network}}'
+      - name: ROLLCALL_LOCK_WAIT
+        value: '{{"{{"}}inputs.parameters.lockWait}}'
+      - name: ROLLCALL_READY_TIMEOUT
+        value: '{{"{{"}}inputs.parameters.readyTimeout}}'
+      - name: ROLLCALL_TROUBLE_AFTER
+        value: '{{"{{"}}inputs.parameters.troubleAfter}}'
+      - name: ROLLCALL_DRY_RUN
+        value: '{{"{{"}}inputs.parameters.dryRun}}'
+      - name: ROLLCALL_USER
+        value: '{{"{{"}}inputs.parameters.user}}'
+      - name: ROLLCALL_REASON
+        value: '{{"{{"}}inputs.parameters.reason}}'
+      - name: ROLLCALL_RUN_KIND
+        value: Workflow
+      - name: ROLLCALL_RUN_NAME
+        value: '{{"{{"}}workflow.name}}'
+      - name: ROLLCALL_RUN_UID
+        value: '{{"{{"}}workflow.uid}}'
+      - name: ROLLCALL_RUN_NODE
+        value: '{{"{{"}}node.name}}'
+      - name: ROLLCALL_RUN_LABELS
+        value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_POD
+        valueFrom:
+          fieldRef:
+            fieldPath: metadata.name
+      - name: ROLLCALL_HOST
+        valueFrom:
+          fieldRef:
+            fieldPath: spec.nodeName
+      - name: ROLLCALL_CLUSTER
+        valueFrom:
+          configMapKeyRef:
+            key: name
+            name: rollcall-cluster
+            optional: true
+      - name: ROLLCALL_SPOOL
+        value: /spool
+      - name: ROLLCALL_OUT
+        value: /spool/out
+      envFrom:
+      - configMapRef:
+          name: rollcall-settings
+          optional: true
+      - secretRef:
+          name: rollcall-settings
+          optional: true
+      image: {{ include "rollcall.image" . | toJson }}
+      name: find-machines
+      resources: {{ .Values.resources | toJson }}
+      securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
+      volumeMounts:
+      - mountPath: /spool
+        name: spool
+      - mountPath: /etc/rollcall/clusters
+        name: clusters
+        readOnly: true
+      - mountPath: /etc/rollcall/ca
+        name: ca
+        readOnly: true
+      {{- with .Values.image.pullPolicy }}
+      imagePullPolicy: {{ toJson . }}
+      {{- end }}
+    volumes:
     - emptyDir:
         medium: Memory
-        sizeLimit: 1Mi
+        sizeLimit: 2Mi
       name: spool
+    - name: clusters
+      secret:
+        optional: true
+        secretName: rollcall-clusters
+    - configMap:
+        name: rollcall-ca
+        optional: true
+      name: ca
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
   - activeDeadlineSeconds: 900
     affinity:
@@ -5252,174 +5335,159 @@ spec:
       workflows.argoproj.io/description: |
         Pulls the image on one Kubernetes node and starts a container from it. The container runs Argo's
         own binary, and the pod has permission only to report its result.
-    containerSet:
-      containers:
-      - command:
-        - /var/run/argo/argoexec
-        - version
-        image: '{{"{{"}}inputs.parameters.image}}'
-        name: try-image
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-      - command:
-        - /var/run/argo/argoexec
-        - version
-        - --short
-        image: '{{"{{"}}inputs.parameters.image}}'
-        name: main
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
+    container:
+      command:
+      - /var/run/argo/argoexec
+      - version
+      - --short
+      image: '{{"{{"}}inputs.parameters.image}}'
+      resources: {{ .Values.resources | toJson }}
+      securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
     inputs:
       parameters:
       - name: machine
       - name: fallback
       - name: image
       - name: pod
+    metadata:
+      annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","sidecar.istio.io/inject":"false"}`) .Values.podAnnotations) }}
+      labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall","rollcall.dev/operation":"upgrade"}`)) }}
     name: try-image
-    podSpecPatch: '{{"{{"}}=replace(toJson({ tolerations: fromJSON(inputs.parameters.pod).tolerations ?? [], imagePullSecrets: fromJSON(inputs.parameters.pod).imagePullSecrets ?? [] }), ''{'' + ''{'', '''')}}'
+    podSpecPatch: |
+      enableServiceLinks: false
+      automountServiceAccountToken: true
+      terminationGracePeriodSeconds: 30
+      initContainers:
+        - name: init
+          securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+          resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
+      containers:
+        - name: wait
+          securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+          resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
+      # A user can submit this template with any input, so only two fields are taken from it. Argo
+      # expands the result again, so double braces are removed.
+      tolerations: {{ `{{=replace(toJson(fromJSON(inputs.parameters.pod).tolerations ?? []), '{' + '{', '')}}` }}
+      imagePullSecrets: {{ `{{=replace(toJson(fromJSON(inputs.parameters.pod).imagePullSecrets ?? []), '{' + '{', '')}}` }}
     retryStrategy:
       backoff:
         duration: 2s
         factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''exit code [1-8][)]: |OOMKilled|deadline'')'
       limit: "2"
       retryPolicy: Always
+    securityContext: {{ include "rollcall.podSecurity" (list . (fromYaml `{"fsGroup":65532,"runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}`)) }}
     serviceAccountName: rollcall-try
   - annotations:
-      workflows.argoproj.io/description: Reports the result, and releases the lock of a run that was killed. Other runs release the lock themselves.
-    name: end
+      workflows.argoproj.io/description: Pulls and tests the image on each Kubernetes node, and then runs the upgrade.
+    inputs:
+      parameters:
+      - default: ""
+        name: image
+      - default: ""
+        name: height
+      - default: ""
+        name: propose
+      - default: ""
+        name: haltHeight
+      - default: "false"
+        name: allowPause
+      - default: ""
+        name: network
+      - default: 10m
+        name: lockWait
+      - default: 1h
+        name: readyTimeout
+      - default: 45s
+        name: troubleAfter
+      - default: "false"
+        name: dryRun
+      - default: ""
+        name: user
+      - default: ""
+        name: reason
+    name: upgrade
     outputs:
       parameters:
-      - globalName: result
-        name: result
+      - name: result
         valueFrom:
-          default: see the messages of the steps
-          expression: |
-            let decoded = fromJSON(fromBase64('{{"{{"}}=toBase64(workflow.failures)}}'));
-            let nodes = (type(decoded) == 'string' ? fromJSON(decoded) : decoded) ?? [];
-            let failed = sortBy(filter(nodes, .templateName != 'release-lock'), string(.finishedAt));
-            let cause = findLast(failed, .message matches '^[^{]*exit code [1-8][)]: [{]') ?? findLast(failed, .displayName matches '[(][0-9]+[)]$');
-            '{{"{{"}}=workflow.status}}' == 'Succeeded' ? 'succeeded' :
-            !(cause.message matches '^[^{]*[)]: [{]"exitCode":[1-9]') ? cause.message :
-            (let report = fromJSON(cause.message[indexOf(cause.message, '{'):]);
-            report.message endsWith ' ...' && report.next != nil ? report.message + '; ' + report.next : report.message)
+          parameter: '{{"{{"}}steps.run.outputs.parameters.result}}'
+      - name: proof
+        valueFrom:
+          parameter: '{{"{{"}}steps.run.outputs.parameters.proof}}'
+      - name: report
+        valueFrom:
+          parameter: '{{"{{"}}steps.run.outputs.parameters.report}}'
     steps:
-    - - continueOn:
-          error: true
-          failed: true
-        name: release-lock
-        template: release-lock
-        when: '{{"{{"}}=workflow.status != ''Succeeded'' && (!(workflow.failures matches ''exit code [1-8][)]: [{]'') || workflow.failures matches ''release-lock[(]'')}}'
-  - annotations:
-      workflows.argoproj.io/description: Releases the lock if this run still holds it, and records the failure.
-    containerSet:
-      containers:
-      - command:
-        - release-lock
-        env:
-        - name: ROLLCALL_OPERATION
-          value: upgrade
-        - name: ROLLCALL_NETWORK
-          value: '{{"{{"}}workflow.parameters.network}}'
-        - name: ROLLCALL_USER
-          value: '{{"{{"}}workflow.parameters.user}}'
-        - name: ROLLCALL_RUN_KIND
-          value: Workflow
-        - name: ROLLCALL_RUN_NAME
-          value: '{{"{{"}}workflow.name}}'
-        - name: ROLLCALL_RUN_UID
-          value: '{{"{{"}}workflow.uid}}'
-        - name: ROLLCALL_RUN_LABELS
-          value: '{{"{{"}}workflow.labels.json}}'
-        - name: ROLLCALL_POD
-          valueFrom:
-            fieldRef:
-              fieldPath: metadata.name
-        - name: ROLLCALL_HOST
-          valueFrom:
-            fieldRef:
-              fieldPath: spec.nodeName
-        - name: ROLLCALL_CLUSTER
-          valueFrom:
-            configMapKeyRef:
-              key: name
-              name: rollcall-cluster
-              optional: true
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: release-lock
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
-      - args:
-        - release-lock
-        command:
-        - rollcall
-        - print-log
-        env:
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: main
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
-      volumeMounts:
-      - mountPath: /out
-        name: out
-      - mountPath: /etc/rollcall/clusters
-        name: clusters
-        readOnly: true
-      - mountPath: /etc/rollcall/ca
-        name: ca
-        readOnly: true
-      - mountPath: /spool
-        name: spool
-    name: release-lock
-    retryStrategy:
-      backoff:
-        duration: 2s
-        factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
-      limit: "2"
-      retryPolicy: Always
-    volumes:
-    - emptyDir:
-        medium: Memory
-        sizeLimit: 1Mi
-      name: out
-    - name: clusters
-      secret:
-        optional: true
-        secretName: rollcall-clusters
-    - configMap:
-        name: rollcall-ca
-        optional: true
-      name: ca
-    - emptyDir:
-        medium: Memory
-        sizeLimit: 1Mi
-      name: spool
-    {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
+    - - arguments:
+          parameters:
+          - name: image
+            value: '{{"{{"}}inputs.parameters.image}}'
+          - name: height
+            value: '{{"{{"}}inputs.parameters.height}}'
+          - name: propose
+            value: '{{"{{"}}inputs.parameters.propose}}'
+          - name: haltHeight
+            value: '{{"{{"}}inputs.parameters.haltHeight}}'
+          - name: allowPause
+            value: '{{"{{"}}inputs.parameters.allowPause}}'
+          - name: network
+            value: '{{"{{"}}inputs.parameters.network}}'
+          - name: lockWait
+            value: '{{"{{"}}inputs.parameters.lockWait}}'
+          - name: readyTimeout
+            value: '{{"{{"}}inputs.parameters.readyTimeout}}'
+          - name: troubleAfter
+            value: '{{"{{"}}inputs.parameters.troubleAfter}}'
+          - name: dryRun
+            value: '{{"{{"}}inputs.parameters.dryRun}}'
+          - name: user
+            value: '{{"{{"}}inputs.parameters.user}}'
+          - name: reason
+            value: '{{"{{"}}inputs.parameters.reason}}'
+        name: find-machines
+        template: find-machines
+    - - arguments:
+          parameters:
+          - name: machine
+            value: '{{"{{"}}item.machine}}'
+          - name: fallback
+            value: '{{"{{"}}item.fallback}}'
+          - name: image
+            value: '{{"{{"}}item.image}}'
+          - name: pod
+            value: '{{"{{"}}steps.find-machines.outputs.parameters.pod}}'
+        name: try-image
+        template: try-image
+        withParam: '{{"{{"}}steps.find-machines.outputs.parameters.machines}}'
+    - - arguments:
+          parameters:
+          - name: image
+            value: '{{"{{"}}inputs.parameters.image}}'
+          - name: height
+            value: '{{"{{"}}inputs.parameters.height}}'
+          - name: propose
+            value: '{{"{{"}}inputs.parameters.propose}}'
+          - name: haltHeight
+            value: '{{"{{"}}inputs.parameters.haltHeight}}'
+          - name: allowPause
+            value: '{{"{{"}}inputs.parameters.allowPause}}'
+          - name: network
+            value: '{{"{{"}}inputs.parameters.network}}'
+          - name: lockWait
+            value: '{{"{{"}}inputs.parameters.lockWait}}'
+          - name: readyTimeout
+            value: '{{"{{"}}inputs.parameters.readyTimeout}}'
+          - name: troubleAfter
+            value: '{{"{{"}}inputs.parameters.troubleAfter}}'
+          - name: dryRun
+            value: '{{"{{"}}inputs.parameters.dryRun}}'
+          - name: user
+            value: '{{"{{"}}inputs.parameters.user}}'
+          - name: reason
+            value: '{{"{{"}}inputs.parameters.reason}}'
+        name: run
+        template: run
   ttlStrategy:
     secondsAfterCompletion: 86400
   workflowMetadata:
@@ -5501,7 +5569,7 @@ spec:
   artifactRepositoryRef:
     configMap: rollcall-artifacts
     key: none
-  entrypoint: handover
+  entrypoint: submit
   metrics:
     prometheus:
     - help: Duration of a Rollcall run in seconds, by operation and by how it ended.
@@ -5523,277 +5591,181 @@ spec:
       - key: status
         value: '{{"{{"}}workflow.status}}'
       name: rollcall_run_duration_seconds
-  onExit: end
-  podMetadata:
-    annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","sidecar.istio.io/inject":"false"}`) .Values.podAnnotations) }}
-    labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall","rollcall.dev/operation":"handover"}`)) }}
-  podSpecPatch: |
-    enableServiceLinks: false
-    automountServiceAccountToken: true
-    terminationGracePeriodSeconds: 30
-    initContainers:
-      - name: init
-        securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
-        resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
-    containers:
-      - name: wait
-        securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
-        resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
-  securityContext: {{ include "rollcall.podSecurity" (list . (fromYaml `{"fsGroup":65532,"runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}`)) }}
-  serviceAccountName: rollcall
   templates:
-  - annotations:
-      workflows.argoproj.io/description: |
-        Runs the steps in order.
-        Each step reads the current state first, so a retry repeats all steps under the same lock.
-    containerSet:
-      containers:
-      - command:
-        - run
-        env:
-        - name: ROLLCALL_OPERATION
-          value: handover
-        - name: ROLLCALL_NAMES
-          value: '{{"{{"}}workflow.parameters.names}}'
-        - name: ROLLCALL_OLD_IS_STOPPED
-          value: '{{"{{"}}workflow.parameters.oldIsStopped}}'
-        - name: ROLLCALL_SIDE
-          value: '{{"{{"}}workflow.parameters.side}}'
-        - name: ROLLCALL_FLOOR
-          value: '{{"{{"}}workflow.parameters.floor}}'
-        - name: ROLLCALL_TO
-          value: '{{"{{"}}workflow.parameters.to}}'
-        - name: ROLLCALL_NETWORK
-          value: '{{"{{"}}workflow.parameters.network}}'
-        - name: ROLLCALL_LOCK_WAIT
-          value: '{{"{{"}}workflow.parameters.lockWait}}'
-        - name: ROLLCALL_READY_TIMEOUT
-          value: '{{"{{"}}workflow.parameters.readyTimeout}}'
-        - name: ROLLCALL_TROUBLE_AFTER
-          value: '{{"{{"}}workflow.parameters.troubleAfter}}'
-        - name: ROLLCALL_DRY_RUN
-          value: '{{"{{"}}workflow.parameters.dryRun}}'
-        - name: ROLLCALL_USER
-          value: '{{"{{"}}workflow.parameters.user}}'
-        - name: ROLLCALL_REASON
-          value: '{{"{{"}}workflow.parameters.reason}}'
-        - name: ROLLCALL_RUN_KIND
-          value: Workflow
-        - name: ROLLCALL_RUN_NAME
-          value: '{{"{{"}}workflow.name}}'
-        - name: ROLLCALL_RUN_UID
-          value: '{{"{{"}}workflow.uid}}'
-        - name: ROLLCALL_RUN_LABELS
-          value: '{{"{{"}}workflow.labels.json}}'
-        - name: ROLLCALL_POD
-          valueFrom:
-            fieldRef:
-              fieldPath: metadata.name
-        - name: ROLLCALL_HOST
-          valueFrom:
-            fieldRef:
-              fieldPath: spec.nodeName
-        - name: ROLLCALL_CLUSTER
-          valueFrom:
-            configMapKeyRef:
-              key: name
-              name: rollcall-cluster
-              optional: true
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: run
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
-      - args:
-        - run
-        command:
-        - rollcall
-        - print-log
-        env:
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: main
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
+  - activeDeadlineSeconds: 86400
+    annotations:
+      workflows.argoproj.io/description: Runs the steps in order. Each reads the current state first, so a retry repeats all of them.
+    container:
+      args:
+      - run
+      command:
+      - rollcall
+      - print-log
+      env:
+      - name: ROLLCALL_SPOOL
+        value: /spool
+      image: {{ include "rollcall.image" . | toJson }}
+      resources: {{ .Values.resources | toJson }}
+      securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
       volumeMounts:
-      - mountPath: /etc/rollcall/clusters
-        name: clusters
-        readOnly: true
-      - mountPath: /etc/rollcall/ca
-        name: ca
-        readOnly: true
       - mountPath: /spool
         name: spool
+      {{- with .Values.image.pullPolicy }}
+      imagePullPolicy: {{ toJson . }}
+      {{- end }}
+    inputs:
+      parameters:
+      - name: names
+      - default: "false"
+        name: oldIsStopped
+      - default: ""
+        name: side
+      - default: ""
+        name: floor
+      - default: ""
+        name: to
+      - default: ""
+        name: network
+      - default: 10m
+        name: lockWait
+      - default: 10m
+        name: readyTimeout
+      - default: 45s
+        name: troubleAfter
+      - default: "false"
+        name: dryRun
+      - default: ""
+        name: user
+      - default: ""
+        name: reason
+    metadata:
+      annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","sidecar.istio.io/inject":"false"}`) .Values.podAnnotations) }}
+      labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall","rollcall.dev/operation":"handover"}`)) }}
     name: handover
     outputs:
       parameters:
       - globalName: result
         name: result
-        value: ""
+        valueFrom:
+          default: the pod ended without a result
+          path: /spool/result
       - globalName: proof
         name: proof
         valueFrom:
           default: none
           path: /spool/proof
+      - globalName: report
+        name: report
+        valueFrom:
+          default: '{"phase":"Failed","message":"the pod ended without a result"}'
+          path: /spool/report
+    podSpecPatch: |
+      enableServiceLinks: false
+      automountServiceAccountToken: true
+      terminationGracePeriodSeconds: 30
+      initContainers:
+        - name: init
+          securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+          resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
+      containers:
+        - name: wait
+          securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+          resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
     retryStrategy:
       backoff:
         duration: 2s
         factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
+      expression: '!(lastRetry.message matches ''^main: Error [(]exit code [1-8][)]: '')'
       limit: "2"
       retryPolicy: Always
-    volumes:
-    - name: clusters
-      secret:
-        optional: true
-        secretName: rollcall-clusters
-    - configMap:
-        name: rollcall-ca
-        optional: true
-      name: ca
-    - emptyDir:
-        medium: Memory
-        sizeLimit: 1Mi
-      name: spool
-    {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
-  - annotations:
-      workflows.argoproj.io/description: Reports the result, and releases the lock of a run that was killed. Other runs release the lock themselves.
-    name: end
-    outputs:
-      parameters:
-      - globalName: result
-        name: result
+    securityContext: {{ include "rollcall.podSecurity" (list . (fromYaml `{"fsGroup":65532,"runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}`)) }}
+    serviceAccountName: rollcall
+    sidecars:
+    - command:
+      - run
+      env:
+      - name: ROLLCALL_OPERATION
+        value: handover
+      - name: ROLLCALL_NAMES
+        value: '{{"{{"}}inputs.parameters.names}}'
+      - name: ROLLCALL_OLD_IS_STOPPED
+        value: '{{"{{"}}inputs.parameters.oldIsStopped}}'
+      - name: ROLLCALL_SIDE
+        value: '{{"{{"}}inputs.parameters.side}}'
+      - name: ROLLCALL_FLOOR
+        value: '{{"{{"}}inputs.parameters.floor}}'
+      - name: ROLLCALL_TO
+        value: '{{"{{"}}inputs.parameters.to}}'
+      - name: ROLLCALL_NETWORK
+        value: '{{"{{"}}inputs.parameters.network}}'
+      - name: ROLLCALL_LOCK_WAIT
+        value: '{{"{{"}}inputs.parameters.lockWait}}'
+      - name: ROLLCALL_READY_TIMEOUT
+        value: '{{"{{"}}inputs.parameters.readyTimeout}}'
+      - name: ROLLCALL_TROUBLE_AFTER
+        value: '{{"{{"}}inputs.parameters.troubleAfter}}'
+      - name: ROLLCALL_DRY_RUN
+        value: '{{"{{"}}inputs.parameters.dryRun}}'
+      - name: ROLLCALL_USER
+        value: '{{"{{"}}inputs.parameters.user}}'
+      - name: ROLLCALL_REASON
+        value: '{{"{{"}}inputs.parameters.reason}}'
+      - name: ROLLCALL_RUN_KIND
+        value: Workflow
+      - name: ROLLCALL_RUN_NAME
+        value: '{{"{{"}}workflow.name}}'
+      - name: ROLLCALL_RUN_UID
+        value: '{{"{{"}}workflow.uid}}'
+      - name: ROLLCALL_RUN_NODE
+        value: '{{"{{"}}node.name}}'
+      - name: ROLLCALL_RUN_LABELS
+        value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_POD
         valueFrom:
-          default: see the messages of the steps
-          expression: |
-            let decoded = fromJSON(fromBase64('{{"{{"}}=toBase64(workflow.failures)}}'));
-            let nodes = (type(decoded) == 'string' ? fromJSON(decoded) : decoded) ?? [];
-            let failed = sortBy(filter(nodes, .templateName != 'release-lock'), string(.finishedAt));
-            let cause = findLast(failed, .message matches '^[^{]*exit code [1-8][)]: [{]') ?? findLast(failed, .displayName matches '[(][0-9]+[)]$');
-            '{{"{{"}}=workflow.status}}' == 'Succeeded' ? 'succeeded' :
-            !(cause.message matches '^[^{]*[)]: [{]"exitCode":[1-9]') ? cause.message :
-            (let report = fromJSON(cause.message[indexOf(cause.message, '{'):]);
-            report.message endsWith ' ...' && report.next != nil ? report.message + '; ' + report.next : report.message)
-    steps:
-    - - continueOn:
-          error: true
-          failed: true
-        name: release-lock
-        template: release-lock
-        when: '{{"{{"}}=workflow.status != ''Succeeded'' && (!(workflow.failures matches ''exit code [1-8][)]: [{]'') || workflow.failures matches ''release-lock[(]'')}}'
-  - annotations:
-      workflows.argoproj.io/description: Releases the lock if this run still holds it, and records the failure.
-    containerSet:
-      containers:
-      - command:
-        - release-lock
-        env:
-        - name: ROLLCALL_OPERATION
-          value: handover
-        - name: ROLLCALL_NETWORK
-          value: '{{"{{"}}workflow.parameters.network}}'
-        - name: ROLLCALL_USER
-          value: '{{"{{"}}workflow.parameters.user}}'
-        - name: ROLLCALL_RUN_KIND
-          value: Workflow
-        - name: ROLLCALL_RUN_NAME
-          value: '{{"{{"}}workflow.name}}'
-        - name: ROLLCALL_RUN_UID
-          value: '{{"{{"}}workflow.uid}}'
-        - name: ROLLCALL_RUN_LABELS
-          value: '{{"{{"}}workflow.labels.json}}'
-        - name: ROLLCALL_POD
-          valueFrom:
-            fieldRef:
-              fieldPath: metadata.name
-        - name: ROLLCALL_HOST
-          valueFrom:
-            fieldRef:
-              fieldPath: spec.nodeName
-        - name: ROLLCALL_CLUSTER
-          valueFrom:
-            configMapKeyRef:
-              key: name
-              name: rollcall-cluster
-              optional: true
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
+          fieldRef:
+            fieldPath: metadata.name
+      - name: ROLLCALL_HOST
+        valueFrom:
+          fieldRef:
+            fieldPath: spec.nodeName
+      - name: ROLLCALL_CLUSTER
+        valueFrom:
+          configMapKeyRef:
+            key: name
+            name: rollcall-cluster
             optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: release-lock
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
-      - args:
-        - release-lock
-        command:
-        - rollcall
-        - print-log
-        env:
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: main
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
+      - name: ROLLCALL_SPOOL
+        value: /spool
+      - name: ROLLCALL_OUT
+        value: /spool/out
+      envFrom:
+      - configMapRef:
+          name: rollcall-settings
+          optional: true
+      - secretRef:
+          name: rollcall-settings
+          optional: true
+      image: {{ include "rollcall.image" . | toJson }}
+      name: run
+      resources: {{ .Values.resources | toJson }}
+      securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
       volumeMounts:
+      - mountPath: /spool
+        name: spool
       - mountPath: /etc/rollcall/clusters
         name: clusters
         readOnly: true
       - mountPath: /etc/rollcall/ca
         name: ca
         readOnly: true
-      - mountPath: /spool
-        name: spool
-    name: release-lock
-    retryStrategy:
-      backoff:
-        duration: 2s
-        factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
-      limit: "2"
-      retryPolicy: Always
+      {{- with .Values.image.pullPolicy }}
+      imagePullPolicy: {{ toJson . }}
+      {{- end }}
     volumes:
+    - emptyDir:
+        medium: Memory
+        sizeLimit: 2Mi
+      name: spool
     - name: clusters
       secret:
         optional: true
@@ -5802,11 +5774,64 @@ spec:
         name: rollcall-ca
         optional: true
       name: ca
-    - emptyDir:
-        medium: Memory
-        sizeLimit: 1Mi
-      name: spool
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
+  - annotations:
+      workflows.argoproj.io/description: Runs the template handover with the Workflow's parameters.
+    inputs:
+      parameters:
+      - name: names
+      - default: "false"
+        name: oldIsStopped
+      - default: ""
+        name: side
+      - default: ""
+        name: floor
+      - default: ""
+        name: to
+      - default: ""
+        name: network
+      - default: 10m
+        name: lockWait
+      - default: 10m
+        name: readyTimeout
+      - default: 45s
+        name: troubleAfter
+      - default: "false"
+        name: dryRun
+      - default: ""
+        name: user
+      - default: ""
+        name: reason
+    name: submit
+    steps:
+    - - arguments:
+          parameters:
+          - name: names
+            value: '{{"{{"}}inputs.parameters.names}}'
+          - name: oldIsStopped
+            value: '{{"{{"}}inputs.parameters.oldIsStopped}}'
+          - name: side
+            value: '{{"{{"}}inputs.parameters.side}}'
+          - name: floor
+            value: '{{"{{"}}inputs.parameters.floor}}'
+          - name: to
+            value: '{{"{{"}}inputs.parameters.to}}'
+          - name: network
+            value: '{{"{{"}}inputs.parameters.network}}'
+          - name: lockWait
+            value: '{{"{{"}}inputs.parameters.lockWait}}'
+          - name: readyTimeout
+            value: '{{"{{"}}inputs.parameters.readyTimeout}}'
+          - name: troubleAfter
+            value: '{{"{{"}}inputs.parameters.troubleAfter}}'
+          - name: dryRun
+            value: '{{"{{"}}inputs.parameters.dryRun}}'
+          - name: user
+            value: '{{"{{"}}inputs.parameters.user}}'
+          - name: reason
+            value: '{{"{{"}}inputs.parameters.reason}}'
+        name: run
+        template: handover
   ttlStrategy:
     secondsAfterCompletion: 86400
   workflowMetadata:
@@ -5871,7 +5896,7 @@ spec:
   artifactRepositoryRef:
     configMap: rollcall-artifacts
     key: none
-  entrypoint: rotate
+  entrypoint: submit
   metrics:
     prometheus:
     - help: Duration of a Rollcall run in seconds, by operation and by how it ended.
@@ -5893,271 +5918,169 @@ spec:
       - key: status
         value: '{{"{{"}}workflow.status}}'
       name: rollcall_run_duration_seconds
-  onExit: end
-  podMetadata:
-    annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","sidecar.istio.io/inject":"false"}`) .Values.podAnnotations) }}
-    labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall","rollcall.dev/operation":"rotate"}`)) }}
-  podSpecPatch: |
-    enableServiceLinks: false
-    automountServiceAccountToken: true
-    terminationGracePeriodSeconds: 30
-    initContainers:
-      - name: init
-        securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
-        resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
-    containers:
-      - name: wait
-        securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
-        resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
-  securityContext: {{ include "rollcall.podSecurity" (list . (fromYaml `{"fsGroup":65532,"runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}`)) }}
-  serviceAccountName: rollcall
   templates:
-  - annotations:
-      workflows.argoproj.io/description: |
-        Runs the steps in order.
-        Each step reads the current state first, so a retry repeats all steps under the same lock.
-    containerSet:
-      containers:
-      - command:
-        - run
-        env:
-        - name: ROLLCALL_OPERATION
-          value: rotate
-        - name: ROLLCALL_NAMES
-          value: '{{"{{"}}workflow.parameters.names}}'
-        - name: ROLLCALL_SIGNED_TX
-          value: '{{"{{"}}workflow.parameters.signedTx}}'
-        - name: ROLLCALL_NETWORK
-          value: '{{"{{"}}workflow.parameters.network}}'
-        - name: ROLLCALL_LOCK_WAIT
-          value: '{{"{{"}}workflow.parameters.lockWait}}'
-        - name: ROLLCALL_READY_TIMEOUT
-          value: '{{"{{"}}workflow.parameters.readyTimeout}}'
-        - name: ROLLCALL_TROUBLE_AFTER
-          value: '{{"{{"}}workflow.parameters.troubleAfter}}'
-        - name: ROLLCALL_DRY_RUN
-          value: '{{"{{"}}workflow.parameters.dryRun}}'
-        - name: ROLLCALL_USER
-          value: '{{"{{"}}workflow.parameters.user}}'
-        - name: ROLLCALL_REASON
-          value: '{{"{{"}}workflow.parameters.reason}}'
-        - name: ROLLCALL_RUN_KIND
-          value: Workflow
-        - name: ROLLCALL_RUN_NAME
-          value: '{{"{{"}}workflow.name}}'
-        - name: ROLLCALL_RUN_UID
-          value: '{{"{{"}}workflow.uid}}'
-        - name: ROLLCALL_RUN_LABELS
-          value: '{{"{{"}}workflow.labels.json}}'
-        - name: ROLLCALL_POD
-          valueFrom:
-            fieldRef:
-              fieldPath: metadata.name
-        - name: ROLLCALL_HOST
-          valueFrom:
-            fieldRef:
-              fieldPath: spec.nodeName
-        - name: ROLLCALL_CLUSTER
-          valueFrom:
-            configMapKeyRef:
-              key: name
-              name: rollcall-cluster
-              optional: true
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: run
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
-      - args:
-        - run
-        command:
-        - rollcall
-        - print-log
-        env:
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: main
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
+  - activeDeadlineSeconds: 86400
+    annotations:
+      workflows.argoproj.io/description: Runs the steps in order. Each reads the current state first, so a retry repeats all of them.
+    container:
+      args:
+      - run
+      command:
+      - rollcall
+      - print-log
+      env:
+      - name: ROLLCALL_SPOOL
+        value: /spool
+      image: {{ include "rollcall.image" . | toJson }}
+      resources: {{ .Values.resources | toJson }}
+      securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
       volumeMounts:
-      - mountPath: /etc/rollcall/clusters
-        name: clusters
-        readOnly: true
-      - mountPath: /etc/rollcall/ca
-        name: ca
-        readOnly: true
       - mountPath: /spool
         name: spool
+      {{- with .Values.image.pullPolicy }}
+      imagePullPolicy: {{ toJson . }}
+      {{- end }}
+    inputs:
+      parameters:
+      - name: names
+      - default: ""
+        name: signedTx
+      - default: ""
+        name: network
+      - default: 10m
+        name: lockWait
+      - default: 10m
+        name: readyTimeout
+      - default: 45s
+        name: troubleAfter
+      - default: "false"
+        name: dryRun
+      - default: ""
+        name: user
+      - default: ""
+        name: reason
+    metadata:
+      annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","sidecar.istio.io/inject":"false"}`) .Values.podAnnotations) }}
+      labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall","rollcall.dev/operation":"rotate"}`)) }}
     name: rotate
     outputs:
       parameters:
       - globalName: result
         name: result
-        value: ""
+        valueFrom:
+          default: the pod ended without a result
+          path: /spool/result
       - globalName: proof
         name: proof
         valueFrom:
           default: none
           path: /spool/proof
+      - globalName: report
+        name: report
+        valueFrom:
+          default: '{"phase":"Failed","message":"the pod ended without a result"}'
+          path: /spool/report
+    podSpecPatch: |
+      enableServiceLinks: false
+      automountServiceAccountToken: true
+      terminationGracePeriodSeconds: 30
+      initContainers:
+        - name: init
+          securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+          resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
+      containers:
+        - name: wait
+          securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+          resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
     retryStrategy:
       backoff:
         duration: 2s
         factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
+      expression: '!(lastRetry.message matches ''^main: Error [(]exit code [1-8][)]: '')'
       limit: "2"
       retryPolicy: Always
-    volumes:
-    - name: clusters
-      secret:
-        optional: true
-        secretName: rollcall-clusters
-    - configMap:
-        name: rollcall-ca
-        optional: true
-      name: ca
-    - emptyDir:
-        medium: Memory
-        sizeLimit: 1Mi
-      name: spool
-    {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
-  - annotations:
-      workflows.argoproj.io/description: Reports the result, and releases the lock of a run that was killed. Other runs release the lock themselves.
-    name: end
-    outputs:
-      parameters:
-      - globalName: result
-        name: result
+    securityContext: {{ include "rollcall.podSecurity" (list . (fromYaml `{"fsGroup":65532,"runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}`)) }}
+    serviceAccountName: rollcall
+    sidecars:
+    - command:
+      - run
+      env:
+      - name: ROLLCALL_OPERATION
+        value: rotate
+      - name: ROLLCALL_NAMES
+        value: '{{"{{"}}inputs.parameters.names}}'
+      - name: ROLLCALL_SIGNED_TX
+        value: '{{"{{"}}inputs.parameters.signedTx}}'
+      - name: ROLLCALL_NETWORK
+        value: '{{"{{"}}inputs.parameters.network}}'
+      - name: ROLLCALL_LOCK_WAIT
+        value: '{{"{{"}}inputs.parameters.lockWait}}'
+      - name: ROLLCALL_READY_TIMEOUT
+        value: '{{"{{"}}inputs.parameters.readyTimeout}}'
+      - name: ROLLCALL_TROUBLE_AFTER
+        value: '{{"{{"}}inputs.parameters.troubleAfter}}'
+      - name: ROLLCALL_DRY_RUN
+        value: '{{"{{"}}inputs.parameters.dryRun}}'
+      - name: ROLLCALL_USER
+        value: '{{"{{"}}inputs.parameters.user}}'
+      - name: ROLLCALL_REASON
+        value: '{{"{{"}}inputs.parameters.reason}}'
+      - name: ROLLCALL_RUN_KIND
+        value: Workflow
+      - name: ROLLCALL_RUN_NAME
+        value: '{{"{{"}}workflow.name}}'
+      - name: ROLLCALL_RUN_UID
+        value: '{{"{{"}}workflow.uid}}'
+      - name: ROLLCALL_RUN_NODE
+        value: '{{"{{"}}node.name}}'
+      - name: ROLLCALL_RUN_LABELS
+        value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_POD
         valueFrom:
-          default: see the messages of the steps
-          expression: |
-            let decoded = fromJSON(fromBase64('{{"{{"}}=toBase64(workflow.failures)}}'));
-            let nodes = (type(decoded) == 'string' ? fromJSON(decoded) : decoded) ?? [];
-            let failed = sortBy(filter(nodes, .templateName != 'release-lock'), string(.finishedAt));
-            let cause = findLast(failed, .message matches '^[^{]*exit code [1-8][)]: [{]') ?? findLast(failed, .displayName matches '[(][0-9]+[)]$');
-            '{{"{{"}}=workflow.status}}' == 'Succeeded' ? 'succeeded' :
-            !(cause.message matches '^[^{]*[)]: [{]"exitCode":[1-9]') ? cause.message :
-            (let report = fromJSON(cause.message[indexOf(cause.message, '{'):]);
-            report.message endsWith ' ...' && report.next != nil ? report.message + '; ' + report.next : report.message)
-    steps:
-    - - continueOn:
-          error: true
-          failed: true
-        name: release-lock
-        template: release-lock
-        when: '{{"{{"}}=workflow.status != ''Succeeded'' && (!(workflow.failures matches ''exit code [1-8][)]: [{]'') || workflow.failures matches ''release-lock[(]'')}}'
-  - annotations:
-      workflows.argoproj.io/description: Releases the lock if this run still holds it, and records the failure.
-    containerSet:
-      containers:
-      - command:
-        - release-lock
-        env:
-        - name: ROLLCALL_OPERATION
-          value: rotate
-        - name: ROLLCALL_NETWORK
-          value: '{{"{{"}}workflow.parameters.network}}'
-        - name: ROLLCALL_USER
-          value: '{{"{{"}}workflow.parameters.user}}'
-        - name: ROLLCALL_RUN_KIND
-          value: Workflow
-        - name: ROLLCALL_RUN_NAME
-          value: '{{"{{"}}workflow.name}}'
-        - name: ROLLCALL_RUN_UID
-          value: '{{"{{"}}workflow.uid}}'
-        - name: ROLLCALL_RUN_LABELS
-          value: '{{"{{"}}workflow.labels.json}}'
-        - name: ROLLCALL_POD
-          valueFrom:
-            fieldRef:
-              fieldPath: metadata.name
-        - name: ROLLCALL_HOST
-          valueFrom:
-            fieldRef:
-              fieldPath: spec.nodeName
-        - name: ROLLCALL_CLUSTER
-          valueFrom:
-            configMapKeyRef:
-              key: name
-              name: rollcall-cluster
-              optional: true
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
+          fieldRef:
+            fieldPath: metadata.name
+      - name: ROLLCALL_HOST
+        valueFrom:
+          fieldRef:
+            fieldPath: spec.nodeName
+      - name: ROLLCALL_CLUSTER
+        valueFrom:
+          configMapKeyRef:
+            key: name
+            name: rollcall-cluster
             optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: release-lock
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
-      - args:
-        - release-lock
-        command:
-        - rollcall
-        - print-log
-        env:
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: main
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
+      - name: ROLLCALL_SPOOL
+        value: /spool
+      - name: ROLLCALL_OUT
+        value: /spool/out
+      envFrom:
+      - configMapRef:
+          name: rollcall-settings
+          optional: true
+      - secretRef:
+          name: rollcall-settings
+          optional: true
+      image: {{ include "rollcall.image" . | toJson }}
+      name: run
+      resources: {{ .Values.resources | toJson }}
+      securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
       volumeMounts:
+      - mountPath: /spool
+        name: spool
       - mountPath: /etc/rollcall/clusters
         name: clusters
         readOnly: true
       - mountPath: /etc/rollcall/ca
         name: ca
         readOnly: true
-      - mountPath: /spool
-        name: spool
-    name: release-lock
-    retryStrategy:
-      backoff:
-        duration: 2s
-        factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
-      limit: "2"
-      retryPolicy: Always
+      {{- with .Values.image.pullPolicy }}
+      imagePullPolicy: {{ toJson . }}
+      {{- end }}
     volumes:
+    - emptyDir:
+        medium: Memory
+        sizeLimit: 2Mi
+      name: spool
     - name: clusters
       secret:
         optional: true
@@ -6166,11 +6089,52 @@ spec:
         name: rollcall-ca
         optional: true
       name: ca
-    - emptyDir:
-        medium: Memory
-        sizeLimit: 1Mi
-      name: spool
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
+  - annotations:
+      workflows.argoproj.io/description: Runs the template rotate with the Workflow's parameters.
+    inputs:
+      parameters:
+      - name: names
+      - default: ""
+        name: signedTx
+      - default: ""
+        name: network
+      - default: 10m
+        name: lockWait
+      - default: 10m
+        name: readyTimeout
+      - default: 45s
+        name: troubleAfter
+      - default: "false"
+        name: dryRun
+      - default: ""
+        name: user
+      - default: ""
+        name: reason
+    name: submit
+    steps:
+    - - arguments:
+          parameters:
+          - name: names
+            value: '{{"{{"}}inputs.parameters.names}}'
+          - name: signedTx
+            value: '{{"{{"}}inputs.parameters.signedTx}}'
+          - name: network
+            value: '{{"{{"}}inputs.parameters.network}}'
+          - name: lockWait
+            value: '{{"{{"}}inputs.parameters.lockWait}}'
+          - name: readyTimeout
+            value: '{{"{{"}}inputs.parameters.readyTimeout}}'
+          - name: troubleAfter
+            value: '{{"{{"}}inputs.parameters.troubleAfter}}'
+          - name: dryRun
+            value: '{{"{{"}}inputs.parameters.dryRun}}'
+          - name: user
+            value: '{{"{{"}}inputs.parameters.user}}'
+          - name: reason
+            value: '{{"{{"}}inputs.parameters.reason}}'
+        name: run
+        template: rotate
   ttlStrategy:
     secondsAfterCompletion: 86400
   workflowMetadata:
@@ -6235,7 +6199,7 @@ spec:
   artifactRepositoryRef:
     configMap: rollcall-artifacts
     key: none
-  entrypoint: unjail
+  entrypoint: submit
   metrics:
     prometheus:
     - help: Duration of a Rollcall run in seconds, by operation and by how it ended.
@@ -6257,271 +6221,169 @@ spec:
       - key: status
         value: '{{"{{"}}workflow.status}}'
       name: rollcall_run_duration_seconds
-  onExit: end
-  podMetadata:
-    annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","sidecar.istio.io/inject":"false"}`) .Values.podAnnotations) }}
-    labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall","rollcall.dev/operation":"unjail"}`)) }}
-  podSpecPatch: |
-    enableServiceLinks: false
-    automountServiceAccountToken: true
-    terminationGracePeriodSeconds: 30
-    initContainers:
-      - name: init
-        securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
-        resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
-    containers:
-      - name: wait
-        securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
-        resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
-  securityContext: {{ include "rollcall.podSecurity" (list . (fromYaml `{"fsGroup":65532,"runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}`)) }}
-  serviceAccountName: rollcall
   templates:
-  - annotations:
-      workflows.argoproj.io/description: |
-        Runs the steps in order.
-        Each step reads the current state first, so a retry repeats all steps under the same lock.
-    containerSet:
-      containers:
-      - command:
-        - run
-        env:
-        - name: ROLLCALL_OPERATION
-          value: unjail
-        - name: ROLLCALL_NAMES
-          value: '{{"{{"}}workflow.parameters.names}}'
-        - name: ROLLCALL_SIGNED_TX
-          value: '{{"{{"}}workflow.parameters.signedTx}}'
-        - name: ROLLCALL_NETWORK
-          value: '{{"{{"}}workflow.parameters.network}}'
-        - name: ROLLCALL_LOCK_WAIT
-          value: '{{"{{"}}workflow.parameters.lockWait}}'
-        - name: ROLLCALL_READY_TIMEOUT
-          value: '{{"{{"}}workflow.parameters.readyTimeout}}'
-        - name: ROLLCALL_TROUBLE_AFTER
-          value: '{{"{{"}}workflow.parameters.troubleAfter}}'
-        - name: ROLLCALL_DRY_RUN
-          value: '{{"{{"}}workflow.parameters.dryRun}}'
-        - name: ROLLCALL_USER
-          value: '{{"{{"}}workflow.parameters.user}}'
-        - name: ROLLCALL_REASON
-          value: '{{"{{"}}workflow.parameters.reason}}'
-        - name: ROLLCALL_RUN_KIND
-          value: Workflow
-        - name: ROLLCALL_RUN_NAME
-          value: '{{"{{"}}workflow.name}}'
-        - name: ROLLCALL_RUN_UID
-          value: '{{"{{"}}workflow.uid}}'
-        - name: ROLLCALL_RUN_LABELS
-          value: '{{"{{"}}workflow.labels.json}}'
-        - name: ROLLCALL_POD
-          valueFrom:
-            fieldRef:
-              fieldPath: metadata.name
-        - name: ROLLCALL_HOST
-          valueFrom:
-            fieldRef:
-              fieldPath: spec.nodeName
-        - name: ROLLCALL_CLUSTER
-          valueFrom:
-            configMapKeyRef:
-              key: name
-              name: rollcall-cluster
-              optional: true
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: run
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
-      - args:
-        - run
-        command:
-        - rollcall
-        - print-log
-        env:
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: main
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
+  - activeDeadlineSeconds: 86400
+    annotations:
+      workflows.argoproj.io/description: Runs the steps in order. Each reads the current state first, so a retry repeats all of them.
+    container:
+      args:
+      - run
+      command:
+      - rollcall
+      - print-log
+      env:
+      - name: ROLLCALL_SPOOL
+        value: /spool
+      image: {{ include "rollcall.image" . | toJson }}
+      resources: {{ .Values.resources | toJson }}
+      securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
       volumeMounts:
-      - mountPath: /etc/rollcall/clusters
-        name: clusters
-        readOnly: true
-      - mountPath: /etc/rollcall/ca
-        name: ca
-        readOnly: true
       - mountPath: /spool
         name: spool
+      {{- with .Values.image.pullPolicy }}
+      imagePullPolicy: {{ toJson . }}
+      {{- end }}
+    inputs:
+      parameters:
+      - name: names
+      - default: ""
+        name: signedTx
+      - default: ""
+        name: network
+      - default: 10m
+        name: lockWait
+      - default: 10m
+        name: readyTimeout
+      - default: 45s
+        name: troubleAfter
+      - default: "false"
+        name: dryRun
+      - default: ""
+        name: user
+      - default: ""
+        name: reason
+    metadata:
+      annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","sidecar.istio.io/inject":"false"}`) .Values.podAnnotations) }}
+      labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall","rollcall.dev/operation":"unjail"}`)) }}
     name: unjail
     outputs:
       parameters:
       - globalName: result
         name: result
-        value: ""
+        valueFrom:
+          default: the pod ended without a result
+          path: /spool/result
       - globalName: proof
         name: proof
         valueFrom:
           default: none
           path: /spool/proof
+      - globalName: report
+        name: report
+        valueFrom:
+          default: '{"phase":"Failed","message":"the pod ended without a result"}'
+          path: /spool/report
+    podSpecPatch: |
+      enableServiceLinks: false
+      automountServiceAccountToken: true
+      terminationGracePeriodSeconds: 30
+      initContainers:
+        - name: init
+          securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+          resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
+      containers:
+        - name: wait
+          securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+          resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
     retryStrategy:
       backoff:
         duration: 2s
         factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
+      expression: '!(lastRetry.message matches ''^main: Error [(]exit code [1-8][)]: '')'
       limit: "2"
       retryPolicy: Always
-    volumes:
-    - name: clusters
-      secret:
-        optional: true
-        secretName: rollcall-clusters
-    - configMap:
-        name: rollcall-ca
-        optional: true
-      name: ca
-    - emptyDir:
-        medium: Memory
-        sizeLimit: 1Mi
-      name: spool
-    {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
-  - annotations:
-      workflows.argoproj.io/description: Reports the result, and releases the lock of a run that was killed. Other runs release the lock themselves.
-    name: end
-    outputs:
-      parameters:
-      - globalName: result
-        name: result
+    securityContext: {{ include "rollcall.podSecurity" (list . (fromYaml `{"fsGroup":65532,"runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}`)) }}
+    serviceAccountName: rollcall
+    sidecars:
+    - command:
+      - run
+      env:
+      - name: ROLLCALL_OPERATION
+        value: unjail
+      - name: ROLLCALL_NAMES
+        value: '{{"{{"}}inputs.parameters.names}}'
+      - name: ROLLCALL_SIGNED_TX
+        value: '{{"{{"}}inputs.parameters.signedTx}}'
+      - name: ROLLCALL_NETWORK
+        value: '{{"{{"}}inputs.parameters.network}}'
+      - name: ROLLCALL_LOCK_WAIT
+        value: '{{"{{"}}inputs.parameters.lockWait}}'
+      - name: ROLLCALL_READY_TIMEOUT
+        value: '{{"{{"}}inputs.parameters.readyTimeout}}'
+      - name: ROLLCALL_TROUBLE_AFTER
+        value: '{{"{{"}}inputs.parameters.troubleAfter}}'
+      - name: ROLLCALL_DRY_RUN
+        value: '{{"{{"}}inputs.parameters.dryRun}}'
+      - name: ROLLCALL_USER
+        value: '{{"{{"}}inputs.parameters.user}}'
+      - name: ROLLCALL_REASON
+        value: '{{"{{"}}inputs.parameters.reason}}'
+      - name: ROLLCALL_RUN_KIND
+        value: Workflow
+      - name: ROLLCALL_RUN_NAME
+        value: '{{"{{"}}workflow.name}}'
+      - name: ROLLCALL_RUN_UID
+        value: '{{"{{"}}workflow.uid}}'
+      - name: ROLLCALL_RUN_NODE
+        value: '{{"{{"}}node.name}}'
+      - name: ROLLCALL_RUN_LABELS
+        value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_POD
         valueFrom:
-          default: see the messages of the steps
-          expression: |
-            let decoded = fromJSON(fromBase64('{{"{{"}}=toBase64(workflow.failures)}}'));
-            let nodes = (type(decoded) == 'string' ? fromJSON(decoded) : decoded) ?? [];
-            let failed = sortBy(filter(nodes, .templateName != 'release-lock'), string(.finishedAt));
-            let cause = findLast(failed, .message matches '^[^{]*exit code [1-8][)]: [{]') ?? findLast(failed, .displayName matches '[(][0-9]+[)]$');
-            '{{"{{"}}=workflow.status}}' == 'Succeeded' ? 'succeeded' :
-            !(cause.message matches '^[^{]*[)]: [{]"exitCode":[1-9]') ? cause.message :
-            (let report = fromJSON(cause.message[indexOf(cause.message, '{'):]);
-            report.message endsWith ' ...' && report.next != nil ? report.message + '; ' + report.next : report.message)
-    steps:
-    - - continueOn:
-          error: true
-          failed: true
-        name: release-lock
-        template: release-lock
-        when: '{{"{{"}}=workflow.status != ''Succeeded'' && (!(workflow.failures matches ''exit code [1-8][)]: [{]'') || workflow.failures matches ''release-lock[(]'')}}'
-  - annotations:
-      workflows.argoproj.io/description: Releases the lock if this run still holds it, and records the failure.
-    containerSet:
-      containers:
-      - command:
-        - release-lock
-        env:
-        - name: ROLLCALL_OPERATION
-          value: unjail
-        - name: ROLLCALL_NETWORK
-          value: '{{"{{"}}workflow.parameters.network}}'
-        - name: ROLLCALL_USER
-          value: '{{"{{"}}workflow.parameters.user}}'
-        - name: ROLLCALL_RUN_KIND
-          value: Workflow
-        - name: ROLLCALL_RUN_NAME
-          value: '{{"{{"}}workflow.name}}'
-        - name: ROLLCALL_RUN_UID
-          value: '{{"{{"}}workflow.uid}}'
-        - name: ROLLCALL_RUN_LABELS
-          value: '{{"{{"}}workflow.labels.json}}'
-        - name: ROLLCALL_POD
-          valueFrom:
-            fieldRef:
-              fieldPath: metadata.name
-        - name: ROLLCALL_HOST
-          valueFrom:
-            fieldRef:
-              fieldPath: spec.nodeName
-        - name: ROLLCALL_CLUSTER
-          valueFrom:
-            configMapKeyRef:
-              key: name
-              name: rollcall-cluster
-              optional: true
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
+          fieldRef:
+            fieldPath: metadata.name
+      - name: ROLLCALL_HOST
+        valueFrom:
+          fieldRef:
+            fieldPath: spec.nodeName
+      - name: ROLLCALL_CLUSTER
+        valueFrom:
+          configMapKeyRef:
+            key: name
+            name: rollcall-cluster
             optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: release-lock
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
-      - args:
-        - release-lock
-        command:
-        - rollcall
-        - print-log
-        env:
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: main
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
+      - name: ROLLCALL_SPOOL
+        value: /spool
+      - name: ROLLCALL_OUT
+        value: /spool/out
+      envFrom:
+      - configMapRef:
+          name: rollcall-settings
+          optional: true
+      - secretRef:
+          name: rollcall-settings
+          optional: true
+      image: {{ include "rollcall.image" . | toJson }}
+      name: run
+      resources: {{ .Values.resources | toJson }}
+      securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
       volumeMounts:
+      - mountPath: /spool
+        name: spool
       - mountPath: /etc/rollcall/clusters
         name: clusters
         readOnly: true
       - mountPath: /etc/rollcall/ca
         name: ca
         readOnly: true
-      - mountPath: /spool
-        name: spool
-    name: release-lock
-    retryStrategy:
-      backoff:
-        duration: 2s
-        factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
-      limit: "2"
-      retryPolicy: Always
+      {{- with .Values.image.pullPolicy }}
+      imagePullPolicy: {{ toJson . }}
+      {{- end }}
     volumes:
+    - emptyDir:
+        medium: Memory
+        sizeLimit: 2Mi
+      name: spool
     - name: clusters
       secret:
         optional: true
@@ -6530,11 +6392,52 @@ spec:
         name: rollcall-ca
         optional: true
       name: ca
-    - emptyDir:
-        medium: Memory
-        sizeLimit: 1Mi
-      name: spool
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
+  - annotations:
+      workflows.argoproj.io/description: Runs the template unjail with the Workflow's parameters.
+    inputs:
+      parameters:
+      - name: names
+      - default: ""
+        name: signedTx
+      - default: ""
+        name: network
+      - default: 10m
+        name: lockWait
+      - default: 10m
+        name: readyTimeout
+      - default: 45s
+        name: troubleAfter
+      - default: "false"
+        name: dryRun
+      - default: ""
+        name: user
+      - default: ""
+        name: reason
+    name: submit
+    steps:
+    - - arguments:
+          parameters:
+          - name: names
+            value: '{{"{{"}}inputs.parameters.names}}'
+          - name: signedTx
+            value: '{{"{{"}}inputs.parameters.signedTx}}'
+          - name: network
+            value: '{{"{{"}}inputs.parameters.network}}'
+          - name: lockWait
+            value: '{{"{{"}}inputs.parameters.lockWait}}'
+          - name: readyTimeout
+            value: '{{"{{"}}inputs.parameters.readyTimeout}}'
+          - name: troubleAfter
+            value: '{{"{{"}}inputs.parameters.troubleAfter}}'
+          - name: dryRun
+            value: '{{"{{"}}inputs.parameters.dryRun}}'
+          - name: user
+            value: '{{"{{"}}inputs.parameters.user}}'
+          - name: reason
+            value: '{{"{{"}}inputs.parameters.reason}}'
+        name: run
+        template: unjail
   ttlStrategy:
     secondsAfterCompletion: 86400
   workflowMetadata:
@@ -6641,7 +6544,7 @@ spec:
   artifactRepositoryRef:
     configMap: rollcall-artifacts
     key: none
-  entrypoint: resync
+  entrypoint: submit
   metrics:
     prometheus:
     - help: Duration of a Rollcall run in seconds, by operation and by how it ended.
@@ -6663,287 +6566,201 @@ spec:
       - key: status
         value: '{{"{{"}}workflow.status}}'
       name: rollcall_run_duration_seconds
-  onExit: end
-  podMetadata:
-    annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","sidecar.istio.io/inject":"false"}`) .Values.podAnnotations) }}
-    labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall","rollcall.dev/operation":"resync"}`)) }}
-  podSpecPatch: |
-    enableServiceLinks: false
-    automountServiceAccountToken: true
-    terminationGracePeriodSeconds: 30
-    initContainers:
-      - name: init
-        securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
-        resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
-    containers:
-      - name: wait
-        securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
-        resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
-  securityContext: {{ include "rollcall.podSecurity" (list . (fromYaml `{"fsGroup":65532,"runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}`)) }}
-  serviceAccountName: rollcall
   templates:
-  - annotations:
-      workflows.argoproj.io/description: |
-        Runs the steps in order.
-        Each step reads the current state first, so a retry repeats all steps under the same lock.
-    containerSet:
-      containers:
-      - command:
-        - run
-        env:
-        - name: ROLLCALL_OPERATION
-          value: resync
-        - name: ROLLCALL_NAMES
-          value: '{{"{{"}}workflow.parameters.names}}'
-        - name: ROLLCALL_SNAPSHOT
-          value: '{{"{{"}}workflow.parameters.snapshot}}'
-        - name: ROLLCALL_SHA256
-          value: '{{"{{"}}workflow.parameters.sha256}}'
-        - name: ROLLCALL_FROM
-          value: '{{"{{"}}workflow.parameters.from}}'
-        - name: ROLLCALL_DELETE_FIRST
-          value: '{{"{{"}}workflow.parameters.deleteFirst}}'
-        - name: ROLLCALL_KEEP_OLD
-          value: '{{"{{"}}workflow.parameters.keepOld}}'
-        - name: ROLLCALL_HOME
-          value: '{{"{{"}}workflow.parameters.home}}'
-        - name: ROLLCALL_RUN_AS
-          value: '{{"{{"}}workflow.parameters.runAs}}'
-        - name: ROLLCALL_YES
-          value: '{{"{{"}}workflow.parameters.yes}}'
-        - name: ROLLCALL_ALLOW_PAUSE
-          value: '{{"{{"}}workflow.parameters.allowPause}}'
-        - name: ROLLCALL_NETWORK
-          value: '{{"{{"}}workflow.parameters.network}}'
-        - name: ROLLCALL_LOCK_WAIT
-          value: '{{"{{"}}workflow.parameters.lockWait}}'
-        - name: ROLLCALL_READY_TIMEOUT
-          value: '{{"{{"}}workflow.parameters.readyTimeout}}'
-        - name: ROLLCALL_TROUBLE_AFTER
-          value: '{{"{{"}}workflow.parameters.troubleAfter}}'
-        - name: ROLLCALL_DRY_RUN
-          value: '{{"{{"}}workflow.parameters.dryRun}}'
-        - name: ROLLCALL_USER
-          value: '{{"{{"}}workflow.parameters.user}}'
-        - name: ROLLCALL_REASON
-          value: '{{"{{"}}workflow.parameters.reason}}'
-        - name: ROLLCALL_RUN_KIND
-          value: Workflow
-        - name: ROLLCALL_RUN_NAME
-          value: '{{"{{"}}workflow.name}}'
-        - name: ROLLCALL_RUN_UID
-          value: '{{"{{"}}workflow.uid}}'
-        - name: ROLLCALL_RUN_LABELS
-          value: '{{"{{"}}workflow.labels.json}}'
-        - name: ROLLCALL_POD
-          valueFrom:
-            fieldRef:
-              fieldPath: metadata.name
-        - name: ROLLCALL_HOST
-          valueFrom:
-            fieldRef:
-              fieldPath: spec.nodeName
-        - name: ROLLCALL_CLUSTER
-          valueFrom:
-            configMapKeyRef:
-              key: name
-              name: rollcall-cluster
-              optional: true
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: run
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
-      - args:
-        - run
-        command:
-        - rollcall
-        - print-log
-        env:
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: main
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
+  - activeDeadlineSeconds: 86400
+    annotations:
+      workflows.argoproj.io/description: Runs the steps in order. Each reads the current state first, so a retry repeats all of them.
+    container:
+      args:
+      - run
+      command:
+      - rollcall
+      - print-log
+      env:
+      - name: ROLLCALL_SPOOL
+        value: /spool
+      image: {{ include "rollcall.image" . | toJson }}
+      resources: {{ .Values.resources | toJson }}
+      securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
       volumeMounts:
-      - mountPath: /etc/rollcall/clusters
-        name: clusters
-        readOnly: true
-      - mountPath: /etc/rollcall/ca
-        name: ca
-        readOnly: true
       - mountPath: /spool
         name: spool
+      {{- with .Values.image.pullPolicy }}
+      imagePullPolicy: {{ toJson . }}
+      {{- end }}
+    inputs:
+      parameters:
+      - name: names
+      - default: ""
+        name: snapshot
+      - default: ""
+        name: sha256
+      - default: ""
+        name: from
+      - default: "false"
+        name: deleteFirst
+      - default: "false"
+        name: keepOld
+      - default: ""
+        name: home
+      - default: ""
+        name: runAs
+      - default: "false"
+        name: "yes"
+      - default: "false"
+        name: allowPause
+      - default: ""
+        name: network
+      - default: 10m
+        name: lockWait
+      - default: 10m
+        name: readyTimeout
+      - default: 45s
+        name: troubleAfter
+      - default: "false"
+        name: dryRun
+      - default: ""
+        name: user
+      - default: ""
+        name: reason
+    metadata:
+      annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","sidecar.istio.io/inject":"false"}`) .Values.podAnnotations) }}
+      labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall","rollcall.dev/operation":"resync"}`)) }}
     name: resync
     outputs:
       parameters:
       - globalName: result
         name: result
-        value: ""
+        valueFrom:
+          default: the pod ended without a result
+          path: /spool/result
       - globalName: proof
         name: proof
         valueFrom:
           default: none
           path: /spool/proof
+      - globalName: report
+        name: report
+        valueFrom:
+          default: '{"phase":"Failed","message":"the pod ended without a result"}'
+          path: /spool/report
+    podSpecPatch: |
+      enableServiceLinks: false
+      automountServiceAccountToken: true
+      terminationGracePeriodSeconds: 30
+      initContainers:
+        - name: init
+          securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+          resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
+      containers:
+        - name: wait
+          securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+          resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
     retryStrategy:
       backoff:
         duration: 2s
         factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
+      expression: '!(lastRetry.message matches ''^main: Error [(]exit code [1-8][)]: '')'
       limit: "2"
       retryPolicy: Always
-    volumes:
-    - name: clusters
-      secret:
-        optional: true
-        secretName: rollcall-clusters
-    - configMap:
-        name: rollcall-ca
-        optional: true
-      name: ca
-    - emptyDir:
-        medium: Memory
-        sizeLimit: 1Mi
-      name: spool
-    {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
-  - annotations:
-      workflows.argoproj.io/description: Reports the result, and releases the lock of a run that was killed. Other runs release the lock themselves.
-    name: end
-    outputs:
-      parameters:
-      - globalName: result
-        name: result
+    securityContext: {{ include "rollcall.podSecurity" (list . (fromYaml `{"fsGroup":65532,"runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}`)) }}
+    serviceAccountName: rollcall
+    sidecars:
+    - command:
+      - run
+      env:
+      - name: ROLLCALL_OPERATION
+        value: resync
+      - name: ROLLCALL_NAMES
+        value: '{{"{{"}}inputs.parameters.names}}'
+      - name: ROLLCALL_SNAPSHOT
+        value: '{{"{{"}}inputs.parameters.snapshot}}'
+      - name: ROLLCALL_SHA256
+        value: '{{"{{"}}inputs.parameters.sha256}}'
+      - name: ROLLCALL_FROM
+        value: '{{"{{"}}inputs.parameters.from}}'
+      - name: ROLLCALL_DELETE_FIRST
+        value: '{{"{{"}}inputs.parameters.deleteFirst}}'
+      - name: ROLLCALL_KEEP_OLD
+        value: '{{"{{"}}inputs.parameters.keepOld}}'
+      - name: ROLLCALL_HOME
+        value: '{{"{{"}}inputs.parameters.home}}'
+      - name: ROLLCALL_RUN_AS
+        value: '{{"{{"}}inputs.parameters.runAs}}'
+      - name: ROLLCALL_YES
+        value: '{{"{{"}}inputs.parameters.yes}}'
+      - name: ROLLCALL_ALLOW_PAUSE
+        value: '{{"{{"}}inputs.parameters.allowPause}}'
+      - name: ROLLCALL_NETWORK
+        value: '{{"{{"}}inputs.parameters.network}}'
+      - name: ROLLCALL_LOCK_WAIT
+        value: '{{"{{"}}inputs.parameters.lockWait}}'
+      - name: ROLLCALL_READY_TIMEOUT
+        value: '{{"{{"}}inputs.parameters.readyTimeout}}'
+      - name: ROLLCALL_TROUBLE_AFTER
+        value: '{{"{{"}}inputs.parameters.troubleAfter}}'
+      - name: ROLLCALL_DRY_RUN
+        value: '{{"{{"}}inputs.parameters.dryRun}}'
+      - name: ROLLCALL_USER
+        value: '{{"{{"}}inputs.parameters.user}}'
+      - name: ROLLCALL_REASON
+        value: '{{"{{"}}inputs.parameters.reason}}'
+      - name: ROLLCALL_RUN_KIND
+        value: Workflow
+      - name: ROLLCALL_RUN_NAME
+        value: '{{"{{"}}workflow.name}}'
+      - name: ROLLCALL_RUN_UID
+        value: '{{"{{"}}workflow.uid}}'
+      - name: ROLLCALL_RUN_NODE
+        value: '{{"{{"}}node.name}}'
+      - name: ROLLCALL_RUN_LABELS
+        value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_POD
         valueFrom:
-          default: see the messages of the steps
-          expression: |
-            let decoded = fromJSON(fromBase64('{{"{{"}}=toBase64(workflow.failures)}}'));
-            let nodes = (type(decoded) == 'string' ? fromJSON(decoded) : decoded) ?? [];
-            let failed = sortBy(filter(nodes, .templateName != 'release-lock'), string(.finishedAt));
-            let cause = findLast(failed, .message matches '^[^{]*exit code [1-8][)]: [{]') ?? findLast(failed, .displayName matches '[(][0-9]+[)]$');
-            '{{"{{"}}=workflow.status}}' == 'Succeeded' ? 'succeeded' :
-            !(cause.message matches '^[^{]*[)]: [{]"exitCode":[1-9]') ? cause.message :
-            (let report = fromJSON(cause.message[indexOf(cause.message, '{'):]);
-            report.message endsWith ' ...' && report.next != nil ? report.message + '; ' + report.next : report.message)
-    steps:
-    - - continueOn:
-          error: true
-          failed: true
-        name: release-lock
-        template: release-lock
-        when: '{{"{{"}}=workflow.status != ''Succeeded'' && (!(workflow.failures matches ''exit code [1-8][)]: [{]'') || workflow.failures matches ''release-lock[(]'')}}'
-  - annotations:
-      workflows.argoproj.io/description: Releases the lock if this run still holds it, and records the failure.
-    containerSet:
-      containers:
-      - command:
-        - release-lock
-        env:
-        - name: ROLLCALL_OPERATION
-          value: resync
-        - name: ROLLCALL_NETWORK
-          value: '{{"{{"}}workflow.parameters.network}}'
-        - name: ROLLCALL_USER
-          value: '{{"{{"}}workflow.parameters.user}}'
-        - name: ROLLCALL_RUN_KIND
-          value: Workflow
-        - name: ROLLCALL_RUN_NAME
-          value: '{{"{{"}}workflow.name}}'
-        - name: ROLLCALL_RUN_UID
-          value: '{{"{{"}}workflow.uid}}'
-        - name: ROLLCALL_RUN_LABELS
-          value: '{{"{{"}}workflow.labels.json}}'
-        - name: ROLLCALL_POD
-          valueFrom:
-            fieldRef:
-              fieldPath: metadata.name
-        - name: ROLLCALL_HOST
-          valueFrom:
-            fieldRef:
-              fieldPath: spec.nodeName
-        - name: ROLLCALL_CLUSTER
-          valueFrom:
-            configMapKeyRef:
-              key: name
-              name: rollcall-cluster
-              optional: true
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
+          fieldRef:
+            fieldPath: metadata.name
+      - name: ROLLCALL_HOST
+        valueFrom:
+          fieldRef:
+            fieldPath: spec.nodeName
+      - name: ROLLCALL_CLUSTER
+        valueFrom:
+          configMapKeyRef:
+            key: name
+            name: rollcall-cluster
             optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: release-lock
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
-      - args:
-        - release-lock
-        command:
-        - rollcall
-        - print-log
-        env:
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: main
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
+      - name: ROLLCALL_SPOOL
+        value: /spool
+      - name: ROLLCALL_OUT
+        value: /spool/out
+      envFrom:
+      - configMapRef:
+          name: rollcall-settings
+          optional: true
+      - secretRef:
+          name: rollcall-settings
+          optional: true
+      image: {{ include "rollcall.image" . | toJson }}
+      name: run
+      resources: {{ .Values.resources | toJson }}
+      securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
       volumeMounts:
+      - mountPath: /spool
+        name: spool
       - mountPath: /etc/rollcall/clusters
         name: clusters
         readOnly: true
       - mountPath: /etc/rollcall/ca
         name: ca
         readOnly: true
-      - mountPath: /spool
-        name: spool
-    name: release-lock
-    retryStrategy:
-      backoff:
-        duration: 2s
-        factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
-      limit: "2"
-      retryPolicy: Always
+      {{- with .Values.image.pullPolicy }}
+      imagePullPolicy: {{ toJson . }}
+      {{- end }}
     volumes:
+    - emptyDir:
+        medium: Memory
+        sizeLimit: 2Mi
+      name: spool
     - name: clusters
       secret:
         optional: true
@@ -6952,11 +6769,84 @@ spec:
         name: rollcall-ca
         optional: true
       name: ca
-    - emptyDir:
-        medium: Memory
-        sizeLimit: 1Mi
-      name: spool
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
+  - annotations:
+      workflows.argoproj.io/description: Runs the template resync with the Workflow's parameters.
+    inputs:
+      parameters:
+      - name: names
+      - default: ""
+        name: snapshot
+      - default: ""
+        name: sha256
+      - default: ""
+        name: from
+      - default: "false"
+        name: deleteFirst
+      - default: "false"
+        name: keepOld
+      - default: ""
+        name: home
+      - default: ""
+        name: runAs
+      - default: "false"
+        name: "yes"
+      - default: "false"
+        name: allowPause
+      - default: ""
+        name: network
+      - default: 10m
+        name: lockWait
+      - default: 10m
+        name: readyTimeout
+      - default: 45s
+        name: troubleAfter
+      - default: "false"
+        name: dryRun
+      - default: ""
+        name: user
+      - default: ""
+        name: reason
+    name: submit
+    steps:
+    - - arguments:
+          parameters:
+          - name: names
+            value: '{{"{{"}}inputs.parameters.names}}'
+          - name: snapshot
+            value: '{{"{{"}}inputs.parameters.snapshot}}'
+          - name: sha256
+            value: '{{"{{"}}inputs.parameters.sha256}}'
+          - name: from
+            value: '{{"{{"}}inputs.parameters.from}}'
+          - name: deleteFirst
+            value: '{{"{{"}}inputs.parameters.deleteFirst}}'
+          - name: keepOld
+            value: '{{"{{"}}inputs.parameters.keepOld}}'
+          - name: home
+            value: '{{"{{"}}inputs.parameters.home}}'
+          - name: runAs
+            value: '{{"{{"}}inputs.parameters.runAs}}'
+          - name: "yes"
+            value: '{{"{{"}}inputs.parameters.yes}}'
+          - name: allowPause
+            value: '{{"{{"}}inputs.parameters.allowPause}}'
+          - name: network
+            value: '{{"{{"}}inputs.parameters.network}}'
+          - name: lockWait
+            value: '{{"{{"}}inputs.parameters.lockWait}}'
+          - name: readyTimeout
+            value: '{{"{{"}}inputs.parameters.readyTimeout}}'
+          - name: troubleAfter
+            value: '{{"{{"}}inputs.parameters.troubleAfter}}'
+          - name: dryRun
+            value: '{{"{{"}}inputs.parameters.dryRun}}'
+          - name: user
+            value: '{{"{{"}}inputs.parameters.user}}'
+          - name: reason
+            value: '{{"{{"}}inputs.parameters.reason}}'
+        name: run
+        template: resync
   ttlStrategy:
     secondsAfterCompletion: 86400
   workflowMetadata:
@@ -7023,7 +6913,7 @@ spec:
   artifactRepositoryRef:
     configMap: rollcall-artifacts
     key: none
-  entrypoint: recover
+  entrypoint: submit
   metrics:
     prometheus:
     - help: Duration of a Rollcall run in seconds, by operation and by how it ended.
@@ -7045,269 +6935,166 @@ spec:
       - key: status
         value: '{{"{{"}}workflow.status}}'
       name: rollcall_run_duration_seconds
-  onExit: end
-  podMetadata:
-    annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","sidecar.istio.io/inject":"false"}`) .Values.podAnnotations) }}
-    labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall","rollcall.dev/operation":"recover"}`)) }}
-  podSpecPatch: |
-    enableServiceLinks: false
-    automountServiceAccountToken: true
-    terminationGracePeriodSeconds: 30
-    initContainers:
-      - name: init
-        securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
-        resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
-    containers:
-      - name: wait
-        securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
-        resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
-  securityContext: {{ include "rollcall.podSecurity" (list . (fromYaml `{"fsGroup":65532,"runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}`)) }}
-  serviceAccountName: rollcall
   templates:
-  - annotations:
-      workflows.argoproj.io/description: |
-        Runs the steps in order.
-        Each step reads the current state first, so a retry repeats all steps under the same lock.
-    containerSet:
-      containers:
-      - command:
-        - run
-        env:
-        - name: ROLLCALL_OPERATION
-          value: recover
-        - name: ROLLCALL_IMAGE
-          value: '{{"{{"}}workflow.parameters.image}}'
-        - name: ROLLCALL_NETWORK
-          value: '{{"{{"}}workflow.parameters.network}}'
-        - name: ROLLCALL_LOCK_WAIT
-          value: '{{"{{"}}workflow.parameters.lockWait}}'
-        - name: ROLLCALL_READY_TIMEOUT
-          value: '{{"{{"}}workflow.parameters.readyTimeout}}'
-        - name: ROLLCALL_TROUBLE_AFTER
-          value: '{{"{{"}}workflow.parameters.troubleAfter}}'
-        - name: ROLLCALL_DRY_RUN
-          value: '{{"{{"}}workflow.parameters.dryRun}}'
-        - name: ROLLCALL_USER
-          value: '{{"{{"}}workflow.parameters.user}}'
-        - name: ROLLCALL_REASON
-          value: '{{"{{"}}workflow.parameters.reason}}'
-        - name: ROLLCALL_RUN_KIND
-          value: Workflow
-        - name: ROLLCALL_RUN_NAME
-          value: '{{"{{"}}workflow.name}}'
-        - name: ROLLCALL_RUN_UID
-          value: '{{"{{"}}workflow.uid}}'
-        - name: ROLLCALL_RUN_LABELS
-          value: '{{"{{"}}workflow.labels.json}}'
-        - name: ROLLCALL_POD
-          valueFrom:
-            fieldRef:
-              fieldPath: metadata.name
-        - name: ROLLCALL_HOST
-          valueFrom:
-            fieldRef:
-              fieldPath: spec.nodeName
-        - name: ROLLCALL_CLUSTER
-          valueFrom:
-            configMapKeyRef:
-              key: name
-              name: rollcall-cluster
-              optional: true
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: run
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
-      - args:
-        - run
-        command:
-        - rollcall
-        - print-log
-        env:
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: main
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
+  - activeDeadlineSeconds: 86400
+    annotations:
+      workflows.argoproj.io/description: Runs the steps in order. Each reads the current state first, so a retry repeats all of them.
+    container:
+      args:
+      - run
+      command:
+      - rollcall
+      - print-log
+      env:
+      - name: ROLLCALL_SPOOL
+        value: /spool
+      image: {{ include "rollcall.image" . | toJson }}
+      resources: {{ .Values.resources | toJson }}
+      securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
       volumeMounts:
-      - mountPath: /etc/rollcall/clusters
-        name: clusters
-        readOnly: true
-      - mountPath: /etc/rollcall/ca
-        name: ca
-        readOnly: true
       - mountPath: /spool
         name: spool
+      {{- with .Values.image.pullPolicy }}
+      imagePullPolicy: {{ toJson . }}
+      {{- end }}
+    inputs:
+      parameters:
+      - default: ""
+        name: image
+      - default: ""
+        name: network
+      - default: 10m
+        name: lockWait
+      - default: 10m
+        name: readyTimeout
+      - default: 45s
+        name: troubleAfter
+      - default: "false"
+        name: dryRun
+      - default: ""
+        name: user
+      - default: ""
+        name: reason
+    metadata:
+      annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","sidecar.istio.io/inject":"false"}`) .Values.podAnnotations) }}
+      labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall","rollcall.dev/operation":"recover"}`)) }}
     name: recover
     outputs:
       parameters:
       - globalName: result
         name: result
-        value: ""
+        valueFrom:
+          default: the pod ended without a result
+          path: /spool/result
       - globalName: proof
         name: proof
         valueFrom:
           default: none
           path: /spool/proof
+      - globalName: report
+        name: report
+        valueFrom:
+          default: '{"phase":"Failed","message":"the pod ended without a result"}'
+          path: /spool/report
+    podSpecPatch: |
+      enableServiceLinks: false
+      automountServiceAccountToken: true
+      terminationGracePeriodSeconds: 30
+      initContainers:
+        - name: init
+          securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+          resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
+      containers:
+        - name: wait
+          securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+          resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
     retryStrategy:
       backoff:
         duration: 2s
         factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
+      expression: '!(lastRetry.message matches ''^main: Error [(]exit code [1-8][)]: '')'
       limit: "2"
       retryPolicy: Always
-    volumes:
-    - name: clusters
-      secret:
-        optional: true
-        secretName: rollcall-clusters
-    - configMap:
-        name: rollcall-ca
-        optional: true
-      name: ca
-    - emptyDir:
-        medium: Memory
-        sizeLimit: 1Mi
-      name: spool
-    {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
-  - annotations:
-      workflows.argoproj.io/description: Reports the result, and releases the lock of a run that was killed. Other runs release the lock themselves.
-    name: end
-    outputs:
-      parameters:
-      - globalName: result
-        name: result
+    securityContext: {{ include "rollcall.podSecurity" (list . (fromYaml `{"fsGroup":65532,"runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}`)) }}
+    serviceAccountName: rollcall
+    sidecars:
+    - command:
+      - run
+      env:
+      - name: ROLLCALL_OPERATION
+        value: recover
+      - name: ROLLCALL_IMAGE
+        value: '{{"{{"}}inputs.parameters.image}}'
+      - name: ROLLCALL_NETWORK
+        value: '{{"{{"}}inputs.parameters.network}}'
+      - name: ROLLCALL_LOCK_WAIT
+        value: '{{"{{"}}inputs.parameters.lockWait}}'
+      - name: ROLLCALL_READY_TIMEOUT
+        value: '{{"{{"}}inputs.parameters.readyTimeout}}'
+      - name: ROLLCALL_TROUBLE_AFTER
+        value: '{{"{{"}}inputs.parameters.troubleAfter}}'
+      - name: ROLLCALL_DRY_RUN
+        value: '{{"{{"}}inputs.parameters.dryRun}}'
+      - name: ROLLCALL_USER
+        value: '{{"{{"}}inputs.parameters.user}}'
+      - name: ROLLCALL_REASON
+        value: '{{"{{"}}inputs.parameters.reason}}'
+      - name: ROLLCALL_RUN_KIND
+        value: Workflow
+      - name: ROLLCALL_RUN_NAME
+        value: '{{"{{"}}workflow.name}}'
+      - name: ROLLCALL_RUN_UID
+        value: '{{"{{"}}workflow.uid}}'
+      - name: ROLLCALL_RUN_NODE
+        value: '{{"{{"}}node.name}}'
+      - name: ROLLCALL_RUN_LABELS
+        value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_POD
         valueFrom:
-          default: see the messages of the steps
-          expression: |
-            let decoded = fromJSON(fromBase64('{{"{{"}}=toBase64(workflow.failures)}}'));
-            let nodes = (type(decoded) == 'string' ? fromJSON(decoded) : decoded) ?? [];
-            let failed = sortBy(filter(nodes, .templateName != 'release-lock'), string(.finishedAt));
-            let cause = findLast(failed, .message matches '^[^{]*exit code [1-8][)]: [{]') ?? findLast(failed, .displayName matches '[(][0-9]+[)]$');
-            '{{"{{"}}=workflow.status}}' == 'Succeeded' ? 'succeeded' :
-            !(cause.message matches '^[^{]*[)]: [{]"exitCode":[1-9]') ? cause.message :
-            (let report = fromJSON(cause.message[indexOf(cause.message, '{'):]);
-            report.message endsWith ' ...' && report.next != nil ? report.message + '; ' + report.next : report.message)
-    steps:
-    - - continueOn:
-          error: true
-          failed: true
-        name: release-lock
-        template: release-lock
-        when: '{{"{{"}}=workflow.status != ''Succeeded'' && (!(workflow.failures matches ''exit code [1-8][)]: [{]'') || workflow.failures matches ''release-lock[(]'')}}'
-  - annotations:
-      workflows.argoproj.io/description: Releases the lock if this run still holds it, and records the failure.
-    containerSet:
-      containers:
-      - command:
-        - release-lock
-        env:
-        - name: ROLLCALL_OPERATION
-          value: recover
-        - name: ROLLCALL_NETWORK
-          value: '{{"{{"}}workflow.parameters.network}}'
-        - name: ROLLCALL_USER
-          value: '{{"{{"}}workflow.parameters.user}}'
-        - name: ROLLCALL_RUN_KIND
-          value: Workflow
-        - name: ROLLCALL_RUN_NAME
-          value: '{{"{{"}}workflow.name}}'
-        - name: ROLLCALL_RUN_UID
-          value: '{{"{{"}}workflow.uid}}'
-        - name: ROLLCALL_RUN_LABELS
-          value: '{{"{{"}}workflow.labels.json}}'
-        - name: ROLLCALL_POD
-          valueFrom:
-            fieldRef:
-              fieldPath: metadata.name
-        - name: ROLLCALL_HOST
-          valueFrom:
-            fieldRef:
-              fieldPath: spec.nodeName
-        - name: ROLLCALL_CLUSTER
-          valueFrom:
-            configMapKeyRef:
-              key: name
-              name: rollcall-cluster
-              optional: true
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
+          fieldRef:
+            fieldPath: metadata.name
+      - name: ROLLCALL_HOST
+        valueFrom:
+          fieldRef:
+            fieldPath: spec.nodeName
+      - name: ROLLCALL_CLUSTER
+        valueFrom:
+          configMapKeyRef:
+            key: name
+            name: rollcall-cluster
             optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: release-lock
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
-      - args:
-        - release-lock
-        command:
-        - rollcall
-        - print-log
-        env:
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: main
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
+      - name: ROLLCALL_SPOOL
+        value: /spool
+      - name: ROLLCALL_OUT
+        value: /spool/out
+      envFrom:
+      - configMapRef:
+          name: rollcall-settings
+          optional: true
+      - secretRef:
+          name: rollcall-settings
+          optional: true
+      image: {{ include "rollcall.image" . | toJson }}
+      name: run
+      resources: {{ .Values.resources | toJson }}
+      securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
       volumeMounts:
+      - mountPath: /spool
+        name: spool
       - mountPath: /etc/rollcall/clusters
         name: clusters
         readOnly: true
       - mountPath: /etc/rollcall/ca
         name: ca
         readOnly: true
-      - mountPath: /spool
-        name: spool
-    name: release-lock
-    retryStrategy:
-      backoff:
-        duration: 2s
-        factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
-      limit: "2"
-      retryPolicy: Always
+      {{- with .Values.image.pullPolicy }}
+      imagePullPolicy: {{ toJson . }}
+      {{- end }}
     volumes:
+    - emptyDir:
+        medium: Memory
+        sizeLimit: 2Mi
+      name: spool
     - name: clusters
       secret:
         optional: true
@@ -7316,11 +7103,49 @@ spec:
         name: rollcall-ca
         optional: true
       name: ca
-    - emptyDir:
-        medium: Memory
-        sizeLimit: 1Mi
-      name: spool
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
+  - annotations:
+      workflows.argoproj.io/description: Runs the template recover with the Workflow's parameters.
+    inputs:
+      parameters:
+      - default: ""
+        name: image
+      - default: ""
+        name: network
+      - default: 10m
+        name: lockWait
+      - default: 10m
+        name: readyTimeout
+      - default: 45s
+        name: troubleAfter
+      - default: "false"
+        name: dryRun
+      - default: ""
+        name: user
+      - default: ""
+        name: reason
+    name: submit
+    steps:
+    - - arguments:
+          parameters:
+          - name: image
+            value: '{{"{{"}}inputs.parameters.image}}'
+          - name: network
+            value: '{{"{{"}}inputs.parameters.network}}'
+          - name: lockWait
+            value: '{{"{{"}}inputs.parameters.lockWait}}'
+          - name: readyTimeout
+            value: '{{"{{"}}inputs.parameters.readyTimeout}}'
+          - name: troubleAfter
+            value: '{{"{{"}}inputs.parameters.troubleAfter}}'
+          - name: dryRun
+            value: '{{"{{"}}inputs.parameters.dryRun}}'
+          - name: user
+            value: '{{"{{"}}inputs.parameters.user}}'
+          - name: reason
+            value: '{{"{{"}}inputs.parameters.reason}}'
+        name: run
+        template: recover
   ttlStrategy:
     secondsAfterCompletion: 86400
   workflowMetadata:
@@ -7391,7 +7216,7 @@ spec:
   artifactRepositoryRef:
     configMap: rollcall-artifacts
     key: none
-  entrypoint: repair
+  entrypoint: submit
   metrics:
     prometheus:
     - help: Duration of a Rollcall run in seconds, by operation and by how it ended.
@@ -7413,273 +7238,170 @@ spec:
       - key: status
         value: '{{"{{"}}workflow.status}}'
       name: rollcall_run_duration_seconds
-  onExit: end
-  podMetadata:
-    annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","sidecar.istio.io/inject":"false"}`) .Values.podAnnotations) }}
-    labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall","rollcall.dev/operation":"repair"}`)) }}
-  podSpecPatch: |
-    enableServiceLinks: false
-    automountServiceAccountToken: true
-    terminationGracePeriodSeconds: 30
-    initContainers:
-      - name: init
-        securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
-        resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
-    containers:
-      - name: wait
-        securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
-        resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
-  securityContext: {{ include "rollcall.podSecurity" (list . (fromYaml `{"fsGroup":65532,"runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}`)) }}
-  serviceAccountName: rollcall
   templates:
-  - annotations:
-      workflows.argoproj.io/description: |
-        Runs the steps in order.
-        Each step reads the current state first, so a retry repeats all steps under the same lock.
-    containerSet:
-      containers:
-      - command:
-        - run
-        env:
-        - name: ROLLCALL_OPERATION
-          value: '{{"{{"}}workflow.parameters.operation}}'
-        - name: ROLLCALL_VALIDATORS
-          value: '{{"{{"}}workflow.parameters.validators}}'
-        - name: ROLLCALL_NETWORK
-          value: '{{"{{"}}workflow.parameters.network}}'
-        - name: ROLLCALL_AFTER_TOKEN
-          value: '{{"{{"}}workflow.parameters.afterToken}}'
-        - name: ROLLCALL_RESUME
-          value: '{{"{{"}}workflow.parameters.resume}}'
-        - name: ROLLCALL_READY_TIMEOUT
-          value: '{{"{{"}}workflow.parameters.readyTimeout}}'
-        - name: ROLLCALL_TROUBLE_AFTER
-          value: '{{"{{"}}workflow.parameters.troubleAfter}}'
-        - name: ROLLCALL_USER
-          value: '{{"{{"}}workflow.parameters.user}}'
-        - name: ROLLCALL_REASON
-          value: '{{"{{"}}workflow.parameters.reason}}'
-        - name: ROLLCALL_LOCK_WAIT
-          value: 0s
-        - name: ROLLCALL_REPAIR
-          value: "true"
-        - name: ROLLCALL_RUN_KIND
-          value: Workflow
-        - name: ROLLCALL_RUN_NAME
-          value: '{{"{{"}}workflow.name}}'
-        - name: ROLLCALL_RUN_UID
-          value: '{{"{{"}}workflow.uid}}'
-        - name: ROLLCALL_RUN_LABELS
-          value: '{{"{{"}}workflow.labels.json}}'
-        - name: ROLLCALL_POD
-          valueFrom:
-            fieldRef:
-              fieldPath: metadata.name
-        - name: ROLLCALL_HOST
-          valueFrom:
-            fieldRef:
-              fieldPath: spec.nodeName
-        - name: ROLLCALL_CLUSTER
-          valueFrom:
-            configMapKeyRef:
-              key: name
-              name: rollcall-cluster
-              optional: true
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: run
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
-      - args:
-        - run
-        command:
-        - rollcall
-        - print-log
-        env:
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: main
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
+  - activeDeadlineSeconds: 86400
+    annotations:
+      workflows.argoproj.io/description: Runs the steps in order. Each reads the current state first, so a retry repeats all of them.
+    container:
+      args:
+      - run
+      command:
+      - rollcall
+      - print-log
+      env:
+      - name: ROLLCALL_SPOOL
+        value: /spool
+      image: {{ include "rollcall.image" . | toJson }}
+      resources: {{ .Values.resources | toJson }}
+      securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
       volumeMounts:
-      - mountPath: /etc/rollcall/clusters
-        name: clusters
-        readOnly: true
-      - mountPath: /etc/rollcall/ca
-        name: ca
-        readOnly: true
       - mountPath: /spool
         name: spool
+      {{- with .Values.image.pullPolicy }}
+      imagePullPolicy: {{ toJson . }}
+      {{- end }}
+    inputs:
+      parameters:
+      - name: operation
+      - name: validators
+      - default: ""
+        name: network
+      - default: ""
+        name: afterToken
+      - default: "false"
+        name: resume
+      - default: 10m
+        name: readyTimeout
+      - default: 45s
+        name: troubleAfter
+      - default: ""
+        name: user
+      - default: ""
+        name: reason
+    metadata:
+      annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","sidecar.istio.io/inject":"false"}`) .Values.podAnnotations) }}
+      labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall","rollcall.dev/operation":"repair"}`)) }}
     name: repair
     outputs:
       parameters:
       - globalName: result
         name: result
-        value: ""
+        valueFrom:
+          default: the pod ended without a result
+          path: /spool/result
       - globalName: proof
         name: proof
         valueFrom:
           default: none
           path: /spool/proof
+      - globalName: report
+        name: report
+        valueFrom:
+          default: '{"phase":"Failed","message":"the pod ended without a result"}'
+          path: /spool/report
+    podSpecPatch: |
+      enableServiceLinks: false
+      automountServiceAccountToken: true
+      terminationGracePeriodSeconds: 30
+      initContainers:
+        - name: init
+          securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+          resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
+      containers:
+        - name: wait
+          securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+          resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
     retryStrategy:
       backoff:
         duration: 2s
         factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
+      expression: '!(lastRetry.message matches ''^main: Error [(]exit code [1-8][)]: '')'
       limit: "2"
       retryPolicy: Always
-    volumes:
-    - name: clusters
-      secret:
-        optional: true
-        secretName: rollcall-clusters
-    - configMap:
-        name: rollcall-ca
-        optional: true
-      name: ca
-    - emptyDir:
-        medium: Memory
-        sizeLimit: 1Mi
-      name: spool
-    {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
-  - annotations:
-      workflows.argoproj.io/description: Reports the result, and releases the lock of a run that was killed. Other runs release the lock themselves.
-    name: end
-    outputs:
-      parameters:
-      - globalName: result
-        name: result
+    securityContext: {{ include "rollcall.podSecurity" (list . (fromYaml `{"fsGroup":65532,"runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}`)) }}
+    serviceAccountName: rollcall
+    sidecars:
+    - command:
+      - run
+      env:
+      - name: ROLLCALL_LOCK_WAIT
+        value: 0s
+      - name: ROLLCALL_REPAIR
+        value: "true"
+      - name: ROLLCALL_OPERATION
+        value: '{{"{{"}}inputs.parameters.operation}}'
+      - name: ROLLCALL_VALIDATORS
+        value: '{{"{{"}}inputs.parameters.validators}}'
+      - name: ROLLCALL_NETWORK
+        value: '{{"{{"}}inputs.parameters.network}}'
+      - name: ROLLCALL_AFTER_TOKEN
+        value: '{{"{{"}}inputs.parameters.afterToken}}'
+      - name: ROLLCALL_RESUME
+        value: '{{"{{"}}inputs.parameters.resume}}'
+      - name: ROLLCALL_READY_TIMEOUT
+        value: '{{"{{"}}inputs.parameters.readyTimeout}}'
+      - name: ROLLCALL_TROUBLE_AFTER
+        value: '{{"{{"}}inputs.parameters.troubleAfter}}'
+      - name: ROLLCALL_USER
+        value: '{{"{{"}}inputs.parameters.user}}'
+      - name: ROLLCALL_REASON
+        value: '{{"{{"}}inputs.parameters.reason}}'
+      - name: ROLLCALL_RUN_KIND
+        value: Workflow
+      - name: ROLLCALL_RUN_NAME
+        value: '{{"{{"}}workflow.name}}'
+      - name: ROLLCALL_RUN_UID
+        value: '{{"{{"}}workflow.uid}}'
+      - name: ROLLCALL_RUN_NODE
+        value: '{{"{{"}}node.name}}'
+      - name: ROLLCALL_RUN_LABELS
+        value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_POD
         valueFrom:
-          default: see the messages of the steps
-          expression: |
-            let decoded = fromJSON(fromBase64('{{"{{"}}=toBase64(workflow.failures)}}'));
-            let nodes = (type(decoded) == 'string' ? fromJSON(decoded) : decoded) ?? [];
-            let failed = sortBy(filter(nodes, .templateName != 'release-lock'), string(.finishedAt));
-            let cause = findLast(failed, .message matches '^[^{]*exit code [1-8][)]: [{]') ?? findLast(failed, .displayName matches '[(][0-9]+[)]$');
-            '{{"{{"}}=workflow.status}}' == 'Succeeded' ? 'succeeded' :
-            !(cause.message matches '^[^{]*[)]: [{]"exitCode":[1-9]') ? cause.message :
-            (let report = fromJSON(cause.message[indexOf(cause.message, '{'):]);
-            report.message endsWith ' ...' && report.next != nil ? report.message + '; ' + report.next : report.message)
-    steps:
-    - - continueOn:
-          error: true
-          failed: true
-        name: release-lock
-        template: release-lock
-        when: '{{"{{"}}=workflow.status != ''Succeeded'' && (!(workflow.failures matches ''exit code [1-8][)]: [{]'') || workflow.failures matches ''release-lock[(]'')}}'
-  - annotations:
-      workflows.argoproj.io/description: Releases the lock if this run still holds it, and records the failure.
-    containerSet:
-      containers:
-      - command:
-        - release-lock
-        env:
-        - name: ROLLCALL_OPERATION
-          value: '{{"{{"}}workflow.parameters.operation}}'
-        - name: ROLLCALL_NETWORK
-          value: '{{"{{"}}workflow.parameters.network}}'
-        - name: ROLLCALL_USER
-          value: '{{"{{"}}workflow.parameters.user}}'
-        - name: ROLLCALL_RUN_KIND
-          value: Workflow
-        - name: ROLLCALL_RUN_NAME
-          value: '{{"{{"}}workflow.name}}'
-        - name: ROLLCALL_RUN_UID
-          value: '{{"{{"}}workflow.uid}}'
-        - name: ROLLCALL_RUN_LABELS
-          value: '{{"{{"}}workflow.labels.json}}'
-        - name: ROLLCALL_POD
-          valueFrom:
-            fieldRef:
-              fieldPath: metadata.name
-        - name: ROLLCALL_HOST
-          valueFrom:
-            fieldRef:
-              fieldPath: spec.nodeName
-        - name: ROLLCALL_CLUSTER
-          valueFrom:
-            configMapKeyRef:
-              key: name
-              name: rollcall-cluster
-              optional: true
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
+          fieldRef:
+            fieldPath: metadata.name
+      - name: ROLLCALL_HOST
+        valueFrom:
+          fieldRef:
+            fieldPath: spec.nodeName
+      - name: ROLLCALL_CLUSTER
+        valueFrom:
+          configMapKeyRef:
+            key: name
+            name: rollcall-cluster
             optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: release-lock
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
-      - args:
-        - release-lock
-        command:
-        - rollcall
-        - print-log
-        env:
-        - name: ROLLCALL_SPOOL
-          value: /spool
-        envFrom:
-        - configMapRef:
-            name: rollcall-settings
-            optional: true
-        - secretRef:
-            name: rollcall-settings
-            optional: true
-        image: {{ include "rollcall.image" . | toJson }}
-        name: main
-        resources: {{ .Values.resources | toJson }}
-        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-        {{- with .Values.image.pullPolicy }}
-        imagePullPolicy: {{ toJson . }}
-        {{- end }}
+      - name: ROLLCALL_SPOOL
+        value: /spool
+      - name: ROLLCALL_OUT
+        value: /spool/out
+      envFrom:
+      - configMapRef:
+          name: rollcall-settings
+          optional: true
+      - secretRef:
+          name: rollcall-settings
+          optional: true
+      image: {{ include "rollcall.image" . | toJson }}
+      name: run
+      resources: {{ .Values.resources | toJson }}
+      securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
       volumeMounts:
+      - mountPath: /spool
+        name: spool
       - mountPath: /etc/rollcall/clusters
         name: clusters
         readOnly: true
       - mountPath: /etc/rollcall/ca
         name: ca
         readOnly: true
-      - mountPath: /spool
-        name: spool
-    name: release-lock
-    retryStrategy:
-      backoff:
-        duration: 2s
-        factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
-      limit: "2"
-      retryPolicy: Always
+      {{- with .Values.image.pullPolicy }}
+      imagePullPolicy: {{ toJson . }}
+      {{- end }}
     volumes:
+    - emptyDir:
+        medium: Memory
+        sizeLimit: 2Mi
+      name: spool
     - name: clusters
       secret:
         optional: true
@@ -7688,11 +7410,51 @@ spec:
         name: rollcall-ca
         optional: true
       name: ca
-    - emptyDir:
-        medium: Memory
-        sizeLimit: 1Mi
-      name: spool
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
+  - annotations:
+      workflows.argoproj.io/description: Runs the template repair with the Workflow's parameters.
+    inputs:
+      parameters:
+      - name: operation
+      - name: validators
+      - default: ""
+        name: network
+      - default: ""
+        name: afterToken
+      - default: "false"
+        name: resume
+      - default: 10m
+        name: readyTimeout
+      - default: 45s
+        name: troubleAfter
+      - default: ""
+        name: user
+      - default: ""
+        name: reason
+    name: submit
+    steps:
+    - - arguments:
+          parameters:
+          - name: operation
+            value: '{{"{{"}}inputs.parameters.operation}}'
+          - name: validators
+            value: '{{"{{"}}inputs.parameters.validators}}'
+          - name: network
+            value: '{{"{{"}}inputs.parameters.network}}'
+          - name: afterToken
+            value: '{{"{{"}}inputs.parameters.afterToken}}'
+          - name: resume
+            value: '{{"{{"}}inputs.parameters.resume}}'
+          - name: readyTimeout
+            value: '{{"{{"}}inputs.parameters.readyTimeout}}'
+          - name: troubleAfter
+            value: '{{"{{"}}inputs.parameters.troubleAfter}}'
+          - name: user
+            value: '{{"{{"}}inputs.parameters.user}}'
+          - name: reason
+            value: '{{"{{"}}inputs.parameters.reason}}'
+        name: run
+        template: repair
   ttlStrategy:
     secondsAfterCompletion: 86400
   workflowMetadata:
