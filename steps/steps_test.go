@@ -87,7 +87,7 @@ func TestEveryParameterHasAConfigFieldInAStepOfItsOperation(t *testing.T) {
 	t.Parallel()
 	for _, o := range operation.AllWithTemplates() {
 		names := o.StepNames()
-		if o.Name == operation.RepairName {
+		if o.Name == operation.RepairName || o.Name == operation.Scale {
 			names = operation.Get(operation.ScaleUp).StepNames()
 		}
 		for _, p := range o.Parameters() {

@@ -10,7 +10,7 @@ cd "$(dirname "$0")/.."
 
 speed=reconcile,image,batches,scale,height,upgrade
 on_api_server=(program lock reconcile proof board metrics) # subtests in test/integration
-on_cluster=(image growth batches scale answers costs argo watcher roll upgrade names height clusters) # scenarios in test/e2e
+on_cluster=(image growth batches scale answers costs watcher roll upgrade names height clusters) # scenarios in test/e2e
 all=(packages snapshot "${on_api_server[@]}" page simulator "${on_cluster[@]}")
 
 IFS=', ' read -ra parts <<<"${ONLY:-${all[*]}}"

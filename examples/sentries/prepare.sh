@@ -28,9 +28,14 @@ node() {
 	echo "    - \"$(demo-chain comet show-node-id --home "$out/$1")\"" >>"$out/values.yaml"
 }
 
+# operator NAME creates an operator key, and prints its mnemonic.
+operator() {
+	demo-chain keys add "$1" --home "$out/genesis" --keyring-backend test --output json | sed -E 's/.*"mnemonic":"([^"]*)".*/\1/'
+}
+
 # stake POD makes a node a validator of the genesis.
 stake() {
-	chain genesis keys add "$1" --keyring-backend test
+	operator "$1" >"$out/$1.mnemonic"
 	chain genesis genesis add-genesis-account "$1" 1000000000stake --keyring-backend test
 	chain genesis genesis gentx "$1" 100000000stake --keyring-backend test --chain-id my-chain --moniker "$1" --ip 127.0.0.1 \
 		--pubkey "$(demo-chain comet show-validator --home "$out/$1")" --output-document "$out/gentx/$1.json"
@@ -51,8 +56,7 @@ for pod in validator-{0..3}; do
 done
 if [ -n "${CANDIDATE:-}" ]; then
 	node "$CANDIDATE" --from-file "$out/$CANDIDATE/config/priv_validator_key.json"
-	demo-chain keys add "$CANDIDATE" --home "$out/genesis" --keyring-backend test --output json | sed -E 's/.*"mnemonic":"([^"]*)".*/\1/' |
-		kubectl -n "$namespace" create secret generic "$CANDIDATE-operator" --from-file operator.mnemonic=/dev/stdin
+	operator "$CANDIDATE" >"$out/$CANDIDATE.mnemonic"
 	chain genesis genesis add-genesis-account "$CANDIDATE" 1000000000stake --keyring-backend test
 fi
 echo '  sentry:' >>"$out/values.yaml"

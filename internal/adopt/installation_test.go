@@ -27,6 +27,7 @@ func TestAnOlderInstallationGetsNoEntryThatItWouldMisread(t *testing.T) {
 	current, err := os.ReadFile("../../manifests/base/jobs.yaml")
 	require.NoError(t, err)
 	require.NoError(t, yaml.Unmarshal(current, template))
+	template.Name = "scale-up"
 	_, err = s.api.BatchV1().CronJobs("ns").Update(t.Context(), template, metav1.UpdateOptions{})
 	require.NoError(t, err)
 	p = s.adopt(Options{})

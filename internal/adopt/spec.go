@@ -119,6 +119,9 @@ func (a *adoption) setCount(existingValidators []string) error {
 	switch {
 	case a.existing == nil:
 		spec.Validators, spec.Safety.MinValidators = int32(count), int32(min(count, defaultMinValidators))
+		if count < defaultMinValidators { // such a set tolerates no failure, so the default budget would forbid a return to it
+			spec.Safety.FaultBudget = new(int32(0))
+		}
 		if a.sharedSet == nil {
 			maxValidators = max(defaultMaxValidators, len(spec.Workload.Names))
 		}

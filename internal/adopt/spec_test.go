@@ -122,7 +122,7 @@ func TestReleasesGetTemplatesAndOnlyExceptionsGetEntries(t *testing.T) {
 	}, spec.Workload)
 	require.Equal(t, "http://{name}-chaind.{namespace}:26657", spec.Chain.RPC)
 	require.Equal(t, "{name}-keys", spec.Keys.Secret)
-	require.Equal(t, v1alpha1.SafetySpec{MinValidators: 3, MaxValidators: 16}, spec.Safety)
+	require.Equal(t, v1alpha1.SafetySpec{MinValidators: 3, MaxValidators: 16, FaultBudget: new(int32(0))}, spec.Safety)
 	require.EqualValues(t, 3, spec.Validators)
 	require.Empty(t, a.newServices)
 }

@@ -26,10 +26,10 @@ func TestTheReleasedOperationsKeepTheirStepOrder(t *testing.T) {
 	const begin, end = "acquire-lock load-keys plan ", " save-state release-lock"
 	for name, want := range map[string]string{
 		operation.ScaleUp:   begin + "scale wait-ready stake verify-consensus" + end,
-		operation.ScaleDown: begin + "unstake verify-consensus scale wait-ready" + end,
-		operation.Remove:    begin + "unstake/scale-down verify-consensus/scale-down scale/scale-down wait-ready/scale-down" + end,
+		operation.ScaleDown: begin + "unstake scale wait-ready verify-consensus" + end,
+		operation.Remove:    begin + "unstake/scale-down scale/scale-down wait-ready/scale-down verify-consensus/scale-down" + end,
 		operation.Replace: begin + "scale/scale-up wait-ready/scale-up stake/scale-up verify-consensus/scale-up " +
-			"unstake/scale-down verify-consensus/scale-down scale/scale-down wait-ready/scale-down" + end,
+			"unstake/scale-down scale/scale-down wait-ready/scale-down verify-consensus/scale-down" + end,
 		operation.Roll:     begin + "roll" + end,
 		operation.Upgrade:  "await-height acquire-lock plan roll" + end,
 		operation.Handover: begin + "handover" + end,

@@ -104,12 +104,12 @@ var (
 		{Name: "stake", Summary: "stake the new validators in safe batches"},
 		{Name: "verify-consensus", Summary: "verify that the new validators sign blocks"},
 	}
-	// leaveSteps remove validators. A validator leaves consensus before its pod stops.
+	// leaveSteps remove validators. A validator leaves consensus before its pod stops, and the blocks of the proof pass while it stops.
 	leaveSteps = []Step{
 		{Name: "unstake", Summary: "unstake the departing validators in safe batches"},
-		{Name: "verify-consensus", Summary: "verify that the departing validators have left consensus"},
-		{Name: "scale", Summary: "stop the removed validators' pods"},
+		{Name: "scale", Summary: "stop the departing validators' pods once a block was committed without them"},
 		{Name: "wait-ready", Summary: "wait until the removed pods have terminated"},
+		{Name: "verify-consensus", Summary: "verify that the departing validators stay out of consensus"},
 	}
 	// closingSteps end every operation.
 	closingSteps = []Step{

@@ -135,13 +135,13 @@ func (s *Session) endedLockHolder(ctx context.Context) string {
 
 // recordFailure writes a step's failure to the ValidatorNetwork's status, unless another run has taken over the lock.
 // It also releases the lock if the run ends here, so that other runs need not wait for the end of its Workflow or for the
-// lock's TTL. The run ends here if a retry would not help, or if a signal has canceled ctx.
+// lock's TTL. The run ends here if a retry would not help or is not left, or if a signal has canceled ctx.
 func (s *Session) recordFailure(ctx context.Context, err error) {
 	code := fault.CodeOf(err)
 	if s.LockHold == nil || code == fault.LockLost {
 		return
 	}
-	isFinal := ctx.Err() != nil || code != fault.Transient
+	isFinal := ctx.Err() != nil || code != fault.Transient || s.Common.LastAttempt
 	message := s.failureMessage(ctx, err)
 	observed := s.censusAfterFailure(ctx, isFinal)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), recordTimeout)

@@ -36,6 +36,7 @@ type Common struct {
 	RunKind       string `split_words:"true" desc:"kind of the run's object: Workflow, Job or Pod"`
 	RunAPIVersion string `envconfig:"RUN_API_VERSION" desc:"API version of the run's object; optional for a Workflow, Job or Pod"`
 	RunNode       string `split_words:"true" desc:"name of the Workflow's node that runs the operation; each node is a run of its own"`
+	LastAttempt   bool   `split_words:"true" desc:"no retry follows this attempt, so a transient failure also releases the lock; set by the templates"`
 	RunLabels     string `split_words:"true" desc:"labels of the run's Workflow, as JSON; the creator that Argo has recorded there is the default user"`
 	User          string `desc:"user who started the run, shown in the lock and in the history"`
 	Reason        string `desc:"reason for the run, shown to users who wait for the lock"`

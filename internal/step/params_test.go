@@ -86,7 +86,7 @@ func TestLoadListsEveryProblemAtOnce(t *testing.T) {
 	require.Equal(t, fault.Config, fault.CodeOf(err))
 	for _, part := range []string{
 		"ROLLCALL_VALIDATORS: must be a whole number from 1 to 1000", `"-1"`,
-		"ROLLCALL_OPERATION: must be scale-up, scale-down, remove, replace, roll, upgrade, handover", `"sideways"`,
+		"ROLLCALL_OPERATION: must be scale, scale-up, scale-down, remove, replace, roll, upgrade, handover", `"sideways"`,
 		"ROLLCALL_STAKE_TIMEOUT: must be a duration such as 30s", "ROLLCALL_DRY_RUN: must be true or false",
 		"ROLLCALL_COUNT: must be a whole number", "ROLLCALL_MUST: is required",
 	} {

@@ -152,7 +152,8 @@ spec:
       reason: Forbidden
       messageExpression: >-
         'deleting this workload would stop the bonded validator ' + variables.entries[0].validator + '; ' + variables.unstake
-        + 'to recreate the workload and keep its pods, add --cascade=orphan; ' + variables.override + '}\', then delete it again'
+        + 'to recreate the workload and keep its pods, add --cascade=orphan, and give a new StatefulSet '
+        + 'updateStrategy.rollingUpdate.partition: 1000; ' + variables.override + '}\', then delete it again'
     - expression: >-
         !variables.runsValidators || variables.replicas[1] >= variables.replicas[0]
         || variables.starts[1] + variables.replicas[1] >= variables.neededPods || variables.requestsCount

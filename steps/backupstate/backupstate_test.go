@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/state/backup"
 	"github.com/rollcall-dev/rollcall/steps/internal/steptest"
 )
@@ -22,7 +23,7 @@ func TestABackupCountsItsKeysAndNamesTheMissingOnes(t *testing.T) {
 	require.NoError(t, err)
 	for name, c := range map[string]struct {
 		change func(*steptest.Fake)
-		want   string
+		want   string // the message; that of a failure begins with "incomplete"
 	}{
 		"complete":          {func(*steptest.Fake) {}, `5 consensus keys and 2 operator keys, encrypted[^;]*$`},
 		"offline operators": {func(f *steptest.Fake) { f.Network.Spec.Keys.Offline = true }, `5 consensus keys and 0 operator keys`},
@@ -37,11 +38,12 @@ func TestABackupCountsItsKeysAndNamesTheMissingOnes(t *testing.T) {
 		"a remote signer and another key": {func(f *steptest.Fake) {
 			f.Validators[1].HasRemoteSigner, f.Validators[3].SecretKeyNumber = true, steptest.SpareKey
 		},
-			`3 consensus keys.*no consensus key of validator-1 .*remote signer.*no consensus key of validator-3 .*different key`},
-		"a wrong entry": {func(f *steptest.Fake) { f.Network.Spec.Keys.ConsensusEntry = "other" }, `0 consensus keys.*no valid private key`},
+			`incomplete.* 3 consensus keys.*no consensus key of validator-3 .*another key`},
+		"a remote signer": {func(f *steptest.Fake) { f.Validators[1].HasRemoteSigner = true }, `4 consensus keys.*warning: no consensus key of validator-1 .*remote signer`},
+		"a wrong entry":   {func(f *steptest.Fake) { f.Network.Spec.Keys.ConsensusEntry = "other" }, `incomplete.* 0 consensus keys.*no valid private key`},
 		"a handover": {func(f *steptest.Fake) {
 			f.Network.Status.Roster[2].Transition = &v1alpha1.Transition{Kind: v1alpha1.TransitionHandover}
-		}, `4 consensus keys.*no consensus key of validator-2 .a restore omits`},
+		}, `incomplete.* 4 consensus keys.*no consensus key of validator-2 .a restore omits`},
 	} {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
 			f.Network.Spec.Keys.OperatorSecret, f.Network.Spec.Keys.OperatorEntry = "operator-{ordinal}", "operator"
@@ -53,6 +55,11 @@ func TestABackupCountsItsKeysAndNamesTheMissingOnes(t *testing.T) {
 			s, config := f.Session(t), Config{To: backup.Location(t.TempDir() + "/backup.yaml"), Recipients: identity.Recipient().String()}
 			for _, config.DryRun = range []bool{true, false} {
 				result, err := writeBackup(t.Context(), s, config)
+				if strings.HasPrefix(c.want, "incomplete") {
+					require.Equal(t, fault.Config, fault.CodeOf(err))
+					require.Regexp(t, c.want, err.Error())
+					continue
+				}
 				require.NoError(t, err)
 				require.Regexp(t, c.want, result.Message)
 			}

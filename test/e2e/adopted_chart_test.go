@@ -23,7 +23,7 @@ func ordinaryCommands(t *testing.T, u *tutorial) {
 	const upgrade = "helm upgrade chain examples/sentries/chart --reuse-values"
 	u.useHelm(t, "helm4")
 	u.shell(t, fault.OK, "CANDIDATE=validator-4 examples/sentries/prepare.sh "+u.namespace+"; kubectl config set-context --current --namespace "+u.namespace)
-	u.shell(t, fault.OK, "helm install chain examples/sentries/chart -f out/"+u.namespace+"/values.yaml --wait --timeout 10m")
+	u.shell(t, fault.OK, "helm install chain examples/sentries/chart -f out/"+u.namespace+"/values.yaml --set initialValidators=4 --wait --timeout 10m")
 	u.until(t, "the first blocks", func() bool { return u.audit.height > 3 })
 	u.shell(t, fault.OK, "helm install rollcall manifests/chart --skip-crds --set image.repository=local.test/rollcall --wait")
 	u.shell(t, fault.OK, "kubectl rollcall adopt --yes")
@@ -45,25 +45,33 @@ func ordinaryCommands(t *testing.T, u *tutorial) {
 	})
 
 	t.Run("stopping validators is denied", func(t *testing.T) {
-		require.Contains(t, u.denial(t, "kubectl scale statefulset/validator --replicas=2"), "would stop the bonded validator validator-3; put replicas: 5 into")
+		require.Contains(t, u.denial(t, "kubectl scale statefulset/validator --replicas=2"), "would stop the bonded validator validator-3; put replicas: 4 into")
 		require.Contains(t, u.denial(t, `kubectl patch statefulset/validator -p '{"spec":{"updateStrategy":{"rollingUpdate":{"partition":0}}}}'`), "rollcall -n "+u.namespace)
 		require.Contains(t, u.denial(t, "kubectl delete statefulset validator"), "--cascade=orphan")
 		require.Equal(t, installed, u.uids(t))
+	})
+
+	t.Run("the StatefulSet is recreated as advised", func(t *testing.T) {
+		running := u.uids(t)
+		u.shell(t, fault.OK, "kubectl delete statefulset validator --cascade=orphan")
+		u.shell(t, fault.OK, upgrade+" --set updateStrategy.rollingUpdate.partition=1000")
+		u.awaitNewBlocks(t, 5)
+		require.Equal(t, running, u.uids(t))
 	})
 
 	u.shell(t, fault.OK, "kubectl rollcall roll")
 	rolled := u.height(t)
 
 	t.Run("an older count is denied, and the advice works", func(t *testing.T) {
-		u.shell(t, fault.OK, "kubectl get secret validator-4-operator -o jsonpath='{.data.operator\\.mnemonic}' | base64 -d >"+u.dir+"/key")
-		u.shell(t, fault.OK, "kubectl rollcall adopt --yes --spare validator-4 --operator-key validator-4="+u.dir+"/key; kubectl rollcall scale 5")
+		u.shell(t, fault.OK, "kubectl rollcall adopt --yes --spare validator-4 --operator-key validator-4=out/"+u.namespace+"/validator-4.mnemonic")
+		u.shell(t, fault.OK, "kubectl rollcall scale 5")
 		five := u.uids(t)
 		u.useHelm(t, "helm3")
-		older := upgrade + ` --set-json "nodeIDs.validator=$(helm get values chain -o json | grep -oP '"validator":\K\[("\w+",){3}"\w+"')]"`
+		older := upgrade + ` --post-renderer sed --post-renderer-args 's/replicas: 5/replicas: 4/'` // a chart with a fixed count
 		denial := u.denial(t, older)
 		require.Equal(t, five, u.uids(t))
 		u.shell(t, fault.OK, regexp.MustCompile(`first run: ([^;]+);`).FindStringSubmatch(denial)[1])
-		u.shell(t, fault.OK, upgrade+" --set pruning=default")
+		u.shell(t, fault.OK, older)
 	})
 
 	t.Run("two drains take turns", func(t *testing.T) {
@@ -72,14 +80,6 @@ func ordinaryCommands(t *testing.T, u *tutorial) {
 		require.GreaterOrEqual(t, len(nodes), 2, "Kubernetes nodes with one validator")
 		drainTogether(t, u.network, nodes[0], nodes[1], "rollcall-my-chain-validators")
 		u.awaitHealthy(t)
-	})
-
-	t.Run("the StatefulSet is recreated as advised", func(t *testing.T) {
-		running := u.uids(t)
-		u.shell(t, fault.OK, "kubectl delete statefulset validator --cascade=orphan")
-		u.shell(t, fault.OK, upgrade)
-		u.awaitNewBlocks(t, 5)
-		require.Equal(t, running, u.uids(t))
 	})
 
 	u.shell(t, fault.OK, "kubectl rollcall doctor")

@@ -26,7 +26,10 @@ func argoParameters(t *testing.T, d *demo) {
 
 	d.scene(t, "a user's workflow with its own parameters", func(t *testing.T) string {
 		w := d.named(t, d.ok(t, "argo", "submit", "-n", namespace, "-o", "name", "test/e2e/testdata/own-workflow.yaml", "-p", "ticket=OPS-7"))
-		return w.wait(t).succeeded(t).step(t, "verify-consensus").Message
+		o := w.wait(t).succeeded(t)
+		require.Len(t, d.pods(t, "workflows.argoproj.io/workflow="+w.name), 2, "the step and its hook")
+		require.Equal(t, "OPS-7", d.resource(t).Status.LastOperation.Reason)
+		return o.name
 	})
 
 	d.scene(t, "archiveLogs and a parameter in workflowDefaults", func(t *testing.T) string {

@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -130,10 +131,11 @@ func (d *demo) requireRefused(t *testing.T, o outcome, a asked) string {
 	require.Equal(t, "Failed", o.phase, o.message)
 	f := o.failure(t)
 	require.Equal(t, a.code, f.ExitCode, f.Message)
+	result := d.kubectl(t, "get", "workflow", o.name, "-o", `jsonpath={.status.outputs.parameters[?(@.name=="result")].value}`)
 	for _, says := range a.says {
-		require.Regexp(t, says, f.result())
+		require.Regexp(t, says, result)
 	}
-	require.Regexp(t, `(?m)^  result: +`+regexp.QuoteMeta(f.result())+`$`, d.ok(t, "argo", "get", "-n", namespace, o.name), "the cause as a sentence")
+	require.Contains(t, o.message+d.ok(t, "argo", "get", "-n", namespace, o.name), strings.TrimSpace(result), "the cause as a sentence")
 	d.requireFree(t, cmp.Or(a.network, networkName))
 	return fmt.Sprintf("exit %d in %s: %s", f.ExitCode, f.Step, clip(f.Message))
 }

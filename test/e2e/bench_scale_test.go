@@ -22,55 +22,81 @@ import (
 	"github.com/rollcall-dev/rollcall/test/observe"
 )
 
-// scaleWay is one way to go from 4 validators to 5 and back.
-type scaleWay struct {
-	name  string
-	scale func(to int) time.Duration
-	goals map[int]float64 // by the target count, as a ratio to the baseline
-	took  map[int][]time.Duration
-}
-
 // fewestScaleRounds gives a median even with -rounds 1: one block more or less changes a ratio by a tenth.
-const fewestScaleRounds = 3
+const fewestScaleRounds = 5
 
-// benchScale compares each way to scale with the baseline that waits for the same proof.
+// benchScale compares the ways to scale a default devnet on a stock Argo with a script that waits for the same proof.
 func (d *demo) benchScale(t *testing.T) {
-	d.at(t, 4)
-	withoutProof := map[int][]time.Duration{}
-	baseline := &scaleWay{scale: func(to int) time.Duration {
-		careful, hasty := d.byHand(t, to)
-		withoutProof[to] = append(withoutProof[to], hasty)
+	d.useStockArgo(t)
+	d.replaceWithDevnet(t)
+	byJob := func(to int) time.Duration { return d.byPlugin(t, to, "--without-argo") }
+	byJob(5) // the script reads the new validator's address from the roster
+	byJob(4)
+
+	took := map[string][]time.Duration{}
+	measure := func(name string, to int, scale func(to int) time.Duration) {
+		took[name] = append(took[name], scale(to))
+	}
+	byScript := func(to int) time.Duration {
+		careful, _ := d.byHand(t, to)
 		return careful
-	}}
-	ways := []*scaleWay{
-		{name: "the plugin with a workflow", goals: map[int]float64{5: 1.4, 4: 1.5}, scale: func(to int) time.Duration { return d.byPlugin(t, to) }},
-		{name: "the plugin with a Job", goals: map[int]float64{5: 1.2}, scale: func(to int) time.Duration { return d.byPlugin(t, to, "--without-argo") }},
-		{name: "argo submit", goals: map[int]float64{5: 1.7, 4: 2.2}, scale: func(to int) time.Duration { return d.bySubmit(t, to) }},
 	}
 	for range max(*rounds, fewestScaleRounds) {
-		for _, way := range append([]*scaleWay{baseline}, ways...) {
-			if way.took == nil {
-				way.took = map[int][]time.Duration{}
-			}
-			d.untilSilent(t, 4)
-			way.took[5] = append(way.took[5], way.scale(5))
-			d.settledChain(t, 5)
-			way.took[4] = append(way.took[4], way.scale(4))
-		}
+		measure("script up", 5, byScript)
+		measure("script down", 4, byScript)
+		d.untilSilent(t, 4)
+		measure("Job up", 5, byJob)
+		measure("Job down", 4, byJob)
+		measure("Job up again", 5, byJob)
+		measure("argo down", 4, func(to int) time.Duration { return d.bySubmit(t, to) })
+		measure("argo up", 5, func(to int) time.Duration { return d.bySubmit(t, to) })
+		byJob(4)
+		d.replicas(t, 5)
+		d.kubectl(t, "rollout", "status", "statefulset/"+statefulSet)
+		measure("Job up, running", 5, byJob)
+		byJob(4)
 	}
-	for _, way := range ways {
-		for _, to := range []int{5, 4} {
-			took, base := way.took[to], baseline.took[to]
-			f := bench.Figure{
-				Name: fmt.Sprintf("%s by %s, over the baseline", scaleTitle(to), way.name), Kind: bench.Time, Value: median(took) / median(base), Unit: "times",
-				Detail: fmt.Sprintf("%s s; baseline %s s, or %s s without the proof", list(took), list(base), list(withoutProof[to])),
-			}
-			if goal, has := way.goals[to]; has {
-				f.Goal = &goal
-			}
-			bench.Report(t, f)
-		}
+
+	bench.Report(t, bench.AtMost("a block of a default devnet", bench.Time, d.blockInterval(t).Seconds(), 1.1, "s", "mean of 20"))
+	seconds := func(title, name string, goal float64) {
+		bench.Report(t, bench.AtMost(title, bench.Time, median(took[name]), goal, "s", list(took[name])))
 	}
+	ratio := func(title, name, base string, goal float64) {
+		bench.Report(t, bench.AtMost(title, bench.Time, median(took[name])/median(took[base]), goal, "times",
+			fmt.Sprintf("%s s and %s s", list(took[name]), list(took[base]))))
+	}
+	seconds("4 to 5 by argo submit, on a stock Argo", "argo up", 23)
+	seconds("5 to 4 by argo submit, on a stock Argo", "argo down", 18)
+	ratio("4 to 5 by a Job, over the script", "Job up", "script up", 1.1)
+	ratio("5 to 4 by a Job, over the script", "Job down", "script down", 1.15)
+	ratio("4 to 5 just after a scale-down, over the first", "Job up again", "Job up", 1.1)
+	ratio("4 to 5 with a running node, over the script with a new node", "Job up, running", "script up", 0.8)
+}
+
+// useStockArgo gives Argo's controller its default requeue time until the test ends.
+func (d *demo) useStockArgo(t *testing.T) {
+	t.Helper()
+	const controller = "deployment/workflow-controller"
+	d.ok(t, "kubectl", "-n", "argo", "set", "env", controller, "DEFAULT_REQUEUE_TIME-")
+	d.ok(t, "kubectl", "-n", "argo", "rollout", "status", controller, "--timeout=2m")
+	t.Cleanup(func() { shell(t, "kubectl -n argo rollout undo "+controller) })
+}
+
+// replaceWithDevnet replaces the demo with a default devnet of the same name. It has no reconcile, which would race with the script.
+func (d *demo) replaceWithDevnet(t *testing.T) {
+	t.Helper()
+	d.ok(t, "kubectl", "delete", "namespace", namespace)
+	d.ok(t, "sh", "-c", `kubectl rollcall new devnet --chain demo-chain --name "$0" --without-reconcile --image "$1" --node-image "$1" --rollcall-image "$2" |
+		kubectl apply -f -`, namespace, chainImage, rollcallImage)
+	d.settledChain(t, 4)
+}
+
+// blockInterval returns the mean time between the next blocks of the idle network.
+func (d *demo) blockInterval(t *testing.T) time.Duration {
+	t.Helper()
+	const blocks = 20
+	d.later(t, 1)
+	return timeOf(func() { d.later(t, blocks) }) / blocks
 }
 
 func scaleTitle(to int) string { return map[int]string{5: "4 to 5", 4: "5 to 4"}[to] }

@@ -20,8 +20,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/rollcall-dev/rollcall/steps"
@@ -208,84 +206,6 @@ func sampleMemory(t *testing.T) func() map[string]int {
 		require.NotEmpty(t, most, "no step was seen")
 		return most
 	}
-}
-
-// benchArgo runs an operation that has nothing to do as one pod with a container per
-// step, as one process, and as one pod per step: all of it is overhead.
-func (d *demo) benchArgo(t *testing.T) {
-	d.at(t, 4)
-	var took [3][]time.Duration
-	for range min(*rounds, 3) {
-		took[0] = append(took[0], d.byRun(t, 4))
-		for i, w := range []*unstructured.Unstructured{
-			d.workflowOf(t, "repair", nil, "operation=scale-up", "validators=4", "network="+networkName),
-			d.workflowOf(t, "scale-up", podPerStep, "validators=4", "network="+networkName),
-		} {
-			start := time.Now()
-			created, err := d.dynamic.Resource(workflowResource).Namespace(namespace).Create(request(t), w, metav1.CreateOptions{})
-			require.NoError(t, err)
-			o := workflow{d, created.GetName(), string(created.GetUID()), start}.wait(t).succeeded(t)
-			took[i+1] = append(took[i+1], o.took)
-		}
-	}
-	for i, name := range []string{"one pod, a container per step", "one pod, one process (repair)", "a pod per step"} {
-		bench.Report(t, bench.Figure{Name: "a run with nothing to do: " + name, Kind: bench.Time, Value: median(took[i]), Unit: "s", Detail: list(took[i])})
-	}
-}
-
-// workflowOf makes a workflow with the whole text of a template, changed.
-func (d *demo) workflowOf(t *testing.T, template string, change func(*testing.T, map[string]any), parameters ...string) *unstructured.Unstructured {
-	t.Helper()
-	u, err := d.dynamic.Resource(schema.GroupVersionResource{Group: "argoproj.io", Version: "v1alpha1", Resource: "workflowtemplates"}).
-		Namespace(namespace).Get(request(t), template, metav1.GetOptions{})
-	require.NoError(t, err)
-	spec := u.Object["spec"].(map[string]any)
-	var values []any
-	for _, p := range parameters {
-		name, value, _ := strings.Cut(p, "=")
-		values = append(values, m{"name": name, "value": value})
-	}
-	given := map[string]bool{}
-	for _, v := range values {
-		given[v.(m)["name"].(string)] = true
-	}
-	for _, p := range spec["arguments"].(map[string]any)["parameters"].([]any) {
-		if !given[p.(map[string]any)["name"].(string)] {
-			values = append(values, p)
-		}
-	}
-	spec["arguments"] = m{"parameters": values}
-	if change != nil {
-		change(t, spec)
-	}
-	w := &unstructured.Unstructured{Object: m{"apiVersion": "argoproj.io/v1alpha1", "kind": "Workflow", "metadata": m{"generateName": "bench-"}, "spec": spec}}
-	return w
-}
-
-// podPerStep makes a template for each container of the first template's set, and
-// runs them one after the other.
-func podPerStep(t *testing.T, spec map[string]any) {
-	t.Helper()
-	templates := spec["templates"].([]any)
-	chain := templates[0].(map[string]any)
-	set := chain["containerSet"].(map[string]any)
-	var order []any
-	for _, c := range set["containers"].([]any) {
-		c := c.(map[string]any)
-		if c["name"] == "main" { // it only prints the log of the others
-			continue
-		}
-		name := c["name"].(string) + "-pod"
-		delete(c, "name")
-		c["volumeMounts"] = set["volumeMounts"]
-		// No other step shares its folder, so there are no turns to take.
-		c["env"] = slices.DeleteFunc(c["env"].([]any), func(e any) bool { return e.(map[string]any)["name"] == "ROLLCALL_ORDER" })
-		templates = append(templates, m{"name": name, "container": c, "volumes": chain["volumes"]})
-		order = append(order, []any{m{"name": name, "template": name}})
-	}
-	templates[0] = m{"name": chain["name"], "steps": order}
-	spec["templates"] = templates
-	delete(spec, "synchronization")
 }
 
 // benchEvents compares how soon after a node has caught up its stake is sent: by a

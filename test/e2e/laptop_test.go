@@ -53,7 +53,7 @@ func laptopCommands(t *testing.T, n *network) {
 	own := " KUBE_CONTEXT=" + strings.TrimSpace(n.kubectl(t, "config", "current-context"))
 	require.Regexp(t, `^1000\nCapEff:\s+0+\n`, run(`echo $EUID; grep CapEff /proc/self/status`))
 
-	require.Contains(t, run("make demo"+own), "job scale-up-")
+	require.Contains(t, run("make demo"+own), "job scale-")
 	n.awaitHealthy(t)
 	require.Len(t, n.validatorSet(t), 5)
 

@@ -70,7 +70,7 @@ func locks(t *testing.T, d *demo) {
 }
 
 func terminatedScaleDown(t *testing.T, d *demo) {
-	d.terminateIn(t, termination{[]string{"unstake", "verify-consensus"}, "scale-down", 7, 6})
+	d.terminateIn(t, termination{[]string{"unstake", "scale"}, "scale-down", 7, 6})
 }
 
 // termination is a run that argo terminate ends in one of some steps.

@@ -52,6 +52,8 @@ func demoScenarios() []scenario.Group {
 			row("no-leaked-keys", landing, "demo keys", secrets),
 
 			row("argo-logs", gate, "demo argo", argoLogs),
+			row("argo-pipeline", gate, "demo argo", argoPipeline),
+			row("conflicting-requests", extended, "demo argo lock", conflictingRequests),
 			row("argo-parameters", extended, "demo argo", argoParameters),
 			row("refused-workflow", extended, "demo argo", refusedWorkflow),
 			row("dry-run-workflow", extended, "demo scale", dryRunWorkflow),
@@ -258,6 +260,7 @@ func documentationScenarios() []scenario.Group {
 		on(oneNode, devnet(options{name: "runbooks", jailAfter: 36, onDelete: true}),
 			row("runbook-transcripts", extended, "docs transcripts", runbookTranscripts).Final()),
 		on(oneNode, page("devnet.md", "my-devnet"), row("devnet-tutorial", gate, "docs transcripts devnet", devnetTutorial)).Alone(),
+		on(oneNode, page("first-validator.md", "my-release"), row("first-validator-tutorial", gate, "docs transcripts adopt", firstValidatorTutorial)),
 		on(oneNode, devnet(options{name: "guides", jailAfter: 540}),
 			row("guide-transcripts", extended, "docs transcripts", guideTranscripts).Final()).Alone(),
 		on(oneNode, devnet(options{name: "key-guides", jailAfter: 540, rotatesKeys: true}),
@@ -344,14 +347,13 @@ func benchmarks() []scenario.Group {
 	}
 	return []scenario.Group{
 		on(demoCluster, theDemo(validator(0)),
+			part("scale", (*demo).benchScale).Final(),
 			part("image", (*demo).benchImage),
 			// These come first, because new nodes replay a young chain on the CPUs that all nodes share.
 			part("growth", (*demo).benchGrowth),
 			part("batches", (*demo).benchBatches),
-			part("scale", (*demo).benchScale),
 			part("answers", (*demo).benchAnswers),
 			part("costs", (*demo).benchCosts),
-			part("argo", (*demo).benchArgo),
 			part("watcher", (*demo).benchEvents),
 			part("roll", (*demo).benchRolls),
 			part("upgrade", (*demo).benchUpgrades).Final(),

@@ -69,6 +69,23 @@ func helmTutorial(t *testing.T, u *tutorial) {
 	require.Empty(t, u.blocks, "blocks of the tutorial that were not run")
 }
 
+func firstValidatorTutorial(t *testing.T, u *tutorial) {
+	u.useHelm(t, "helm4")
+	u.run(t, "helm install chain", fault.OK)
+	u.awaitHealthy(t)
+	require.Contains(t, u.run(t, "adopt --dry-run", fault.OK), "Scaling to 5: no")
+	u.run(t, "adopt --yes", fault.OK)
+	u.run(t, "add-candidate", fault.OK)
+	u.run(t, "helm upgrade", fault.OK)
+	u.run(t, "argo submit", fault.OK)
+	require.Len(t, u.validatorSet(t), 5)
+
+	scaled := u.uids(t)
+	u.run(t, "helm upgrade", fault.OK)
+	require.Equal(t, scaled, u.uids(t), "Helm keeps the new validator")
+	require.Empty(t, u.blocks, "blocks of the tutorial that were not run")
+}
+
 func newTutorial(t *testing.T, page, namespace, dir string) *tutorial {
 	t.Helper()
 	n := newNetwork(t, options{}, dir)

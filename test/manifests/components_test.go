@@ -39,7 +39,7 @@ func TestPodsOnOpenShiftNameNoUser(t *testing.T) {
 func TestEveryContainerTakesTheSettingsForAll(t *testing.T) {
 	t.Parallel()
 	text := kustomize(t, "namespace: net\nresources: [../base]\ncomponents: [../components/backup, ../components/cronjob, ../components/watcher]\n")
-	containers := strings.Count(text, "image: rollcall\n")
+	containers := strings.Count(text, "image: rollcall\n") - strings.Count(text, "- print-log\n") // which reads only files
 	require.Greater(t, containers, 20)
 	require.Equal(t, 2*containers, strings.Count(text, "name: rollcall-settings\n"))
 	require.Equal(t, strings.Count(text, "secretName: rollcall-clusters\n"), strings.Count(text, "name: rollcall-ca\n"), "volumes")

@@ -139,7 +139,7 @@ spec:
       container:
         image: rollcall
         command: [rollcall, print-log]
-        args: [acquire-lock, load-keys, plan, unstake, verify-consensus, scale, wait-ready, save-state, release-lock]
+        args: [acquire-lock, load-keys, plan, unstake, scale, wait-ready, verify-consensus, save-state, release-lock]
         env:
           - {name: ROLLCALL_SPOOL, value: /spool}
         volumeMounts:
@@ -169,7 +169,7 @@ spec:
             - {name: ROLLCALL_USER, value: "{{inputs.parameters.user}}"}
             - {name: ROLLCALL_REASON, value: "{{inputs.parameters.reason}}"}
             # The containers start together, and each step waits for the previous step.
-            - {name: ROLLCALL_ORDER, value: acquire-lock load-keys plan unstake verify-consensus scale wait-ready save-state release-lock}
+            - {name: ROLLCALL_ORDER, value: acquire-lock load-keys plan unstake scale wait-ready verify-consensus save-state release-lock}
             - {name: ROLLCALL_RUN_KIND, value: Workflow}
             - {name: ROLLCALL_RUN_NAME, value: "{{workflow.name}}"}
             - {name: ROLLCALL_RUN_UID, value: "{{workflow.uid}}"}
@@ -217,14 +217,6 @@ spec:
           volumeMounts: *scale-down-mounts
           securityContext: *scale-down-restricted
           resources: *scale-down-resources
-        - name: verify-consensus
-          image: rollcall
-          command: [verify-consensus]
-          env: *scale-down-env
-          envFrom: *scale-down-settings
-          volumeMounts: *scale-down-mounts
-          securityContext: *scale-down-restricted
-          resources: *scale-down-resources
         - name: scale
           image: rollcall
           command: [scale]
@@ -236,6 +228,14 @@ spec:
         - name: wait-ready
           image: rollcall
           command: [wait-ready]
+          env: *scale-down-env
+          envFrom: *scale-down-settings
+          volumeMounts: *scale-down-mounts
+          securityContext: *scale-down-restricted
+          resources: *scale-down-resources
+        - name: verify-consensus
+          image: rollcall
+          command: [verify-consensus]
           env: *scale-down-env
           envFrom: *scale-down-settings
           volumeMounts: *scale-down-mounts

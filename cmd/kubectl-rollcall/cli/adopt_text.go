@@ -46,6 +46,7 @@ func writeAdoption(w io.Writer, caller remedy.Caller, proposal *adopt.Proposal, 
 	if err := writeSupportedOperations(w, caller, proposal.Nodes); err != nil {
 		return err
 	}
+	writeScaling(w, caller, proposal)
 	writeHazards(w, caller, proposal.Hazards)
 	if len(changes) == 0 {
 		_, err := fmt.Fprintf(w, "\nNothing to add to ValidatorNetwork %s.\n", proposal.Network.Name)

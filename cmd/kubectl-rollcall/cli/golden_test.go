@@ -15,7 +15,7 @@ import (
 )
 
 // generatedName matches the random suffix of a run's name.
-var generatedName = regexp.MustCompile(`\b(recover|roll|scale-up|scale-down|verify)-[b-z2-9]{5}\b`)
+var generatedName = regexp.MustCompile(`\b(recover|roll|scale|scale-up|scale-down|verify)-[b-z2-9]{5}\b`)
 
 // transcript runs a command line against a cluster, and returns what a user sees in a pipe.
 func transcript(t *testing.T, kubeconfig, line string) string {

@@ -6,6 +6,7 @@ image:
 pruning: default
 # With a number, an upgrade of the release keeps the validators' current replicas. With 0, each node ID gets a pod.
 initialValidators: 0
+updateStrategy: {}
 storage: 1Gi
 resources:
   requests: {cpu: 10m}

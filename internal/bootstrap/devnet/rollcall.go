@@ -42,7 +42,7 @@ func readManifests(dir string) (objects []*yaml.Node, err error) {
 		return nil, fmt.Errorf("read manifests: %w", err)
 	}
 	for _, f := range files {
-		if f.Name() == "kustomization.yaml" {
+		if f.Name() == "kustomization.yaml" || f.Name() == "images.yaml" { // kustomize's own files
 			continue
 		}
 		content, err := fs.ReadFile(rollcall.Manifests, path.Join(dir, f.Name()))

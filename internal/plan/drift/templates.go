@@ -48,6 +48,8 @@ func (f *finder) reportPendingTemplates() {
 	var advice remedy.Advice
 	if state == network.RolloutBlocked || shouldDeploy && state == network.RolloutStaged {
 		advice = blocker
+	} else if state == network.RolloutStaged && len(slices.DeleteFunc(slices.Clone(outdated), f.lacksFutureImage)) == 0 && !f.templateHasFailed(outdated) {
+		advice = remedy.New("it waits for %s", f.rollCommand(outdated))
 	}
 	for _, set := range slices.Sorted(maps.Keys(outdatedPods)) {
 		observation := "has a new pod template that is pending for " + plan.CountNoun(outdatedPods[set], "pod")

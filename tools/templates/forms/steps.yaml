@@ -60,6 +60,7 @@
         - {name: ROLLCALL_ORDER, value: [[join $.Steps " "]]}
 [[- end]]
 [[include "identity" "Workflow" 8]]
+        - {name: ROLLCALL_LAST_ATTEMPT, value: "{{=string(retries) == '[[if $.WaitsForHeight]]400[[else]]2[[end]]'}}"}
 [[include "location" . 8]]
         - {name: ROLLCALL_SPOOL, value: /spool}
         - {name: ROLLCALL_OUT, value: /spool/out}

@@ -21,6 +21,8 @@ import (
 const (
 	guardCheck  = "guard"
 	drainsCheck = "node drains"
+
+	disposableAnnotation = "rollcall.dev/disposable"
 )
 
 // checkGuards checks that the validators are protected from other tools and from node drains.
@@ -73,6 +75,8 @@ func (e *examination) checkGuard(ctx context.Context, cluster string, validators
 		e.report(guardCheck, Unknown, "not checked%s: the check is a dry run, for which you need permission to delete %s", suffix, guarded[0])
 	case err != nil:
 		e.report(guardCheck, Unknown, "not checked%s: %v", suffix, err)
+	case e.network.Annotations[disposableAnnotation] == "true" && !admission.IsGuardMissing(ctx, clients):
+		e.report(guardCheck, Differs, "the network is disposable, so its validators%s may be deleted or scaled to 0", suffix)
 	default:
 		e.reportWithFix(guardCheck, Failed, inCluster(cluster, remedy.ForceCRDs().Advice()), "%s%s", admission.MissingGuard, suffix)
 	}

@@ -23,6 +23,9 @@ spec:
   replicas: {{ len $ids }}
   {{- end }}
   podManagementPolicy: Parallel
+  {{- with $.Values.updateStrategy }}
+  updateStrategy: {{ toJson . }}
+  {{- end }}
   selector:
     matchLabels: {{ toJson $labels }}
   template:

@@ -3016,9 +3016,9 @@ spec:
       - load-keys
       - plan
       - unstake
-      - verify-consensus
       - scale
       - wait-ready
+      - verify-consensus
       - save-state
       - release-lock
       command:
@@ -3126,7 +3126,7 @@ spec:
       - name: ROLLCALL_REASON
         value: '{{"{{"}}inputs.parameters.reason}}'
       - name: ROLLCALL_ORDER
-        value: acquire-lock load-keys plan unstake verify-consensus scale wait-ready save-state release-lock
+        value: acquire-lock load-keys plan unstake scale wait-ready verify-consensus save-state release-lock
       - name: ROLLCALL_RUN_KIND
         value: Workflow
       - name: ROLLCALL_RUN_NAME
@@ -3204,7 +3204,7 @@ spec:
       - name: ROLLCALL_REASON
         value: '{{"{{"}}inputs.parameters.reason}}'
       - name: ROLLCALL_ORDER
-        value: acquire-lock load-keys plan unstake verify-consensus scale wait-ready save-state release-lock
+        value: acquire-lock load-keys plan unstake scale wait-ready verify-consensus save-state release-lock
       - name: ROLLCALL_RUN_KIND
         value: Workflow
       - name: ROLLCALL_RUN_NAME
@@ -3282,7 +3282,7 @@ spec:
       - name: ROLLCALL_REASON
         value: '{{"{{"}}inputs.parameters.reason}}'
       - name: ROLLCALL_ORDER
-        value: acquire-lock load-keys plan unstake verify-consensus scale wait-ready save-state release-lock
+        value: acquire-lock load-keys plan unstake scale wait-ready verify-consensus save-state release-lock
       - name: ROLLCALL_RUN_KIND
         value: Workflow
       - name: ROLLCALL_RUN_NAME
@@ -3360,7 +3360,7 @@ spec:
       - name: ROLLCALL_REASON
         value: '{{"{{"}}inputs.parameters.reason}}'
       - name: ROLLCALL_ORDER
-        value: acquire-lock load-keys plan unstake verify-consensus scale wait-ready save-state release-lock
+        value: acquire-lock load-keys plan unstake scale wait-ready verify-consensus save-state release-lock
       - name: ROLLCALL_RUN_KIND
         value: Workflow
       - name: ROLLCALL_RUN_NAME
@@ -3413,84 +3413,6 @@ spec:
       imagePullPolicy: {{ toJson . }}
       {{- end }}
     - command:
-      - verify-consensus
-      env:
-      - name: ROLLCALL_OPERATION
-        value: scale-down
-      - name: ROLLCALL_VALIDATORS
-        value: '{{"{{"}}inputs.parameters.validators}}'
-      - name: ROLLCALL_ABANDON_DELEGATIONS
-        value: '{{"{{"}}inputs.parameters.abandonDelegations}}'
-      - name: ROLLCALL_SIGNED_TX
-        value: '{{"{{"}}inputs.parameters.signedTx}}'
-      - name: ROLLCALL_NETWORK
-        value: '{{"{{"}}inputs.parameters.network}}'
-      - name: ROLLCALL_LOCK_WAIT
-        value: '{{"{{"}}inputs.parameters.lockWait}}'
-      - name: ROLLCALL_READY_TIMEOUT
-        value: '{{"{{"}}inputs.parameters.readyTimeout}}'
-      - name: ROLLCALL_TROUBLE_AFTER
-        value: '{{"{{"}}inputs.parameters.troubleAfter}}'
-      - name: ROLLCALL_DRY_RUN
-        value: '{{"{{"}}inputs.parameters.dryRun}}'
-      - name: ROLLCALL_USER
-        value: '{{"{{"}}inputs.parameters.user}}'
-      - name: ROLLCALL_REASON
-        value: '{{"{{"}}inputs.parameters.reason}}'
-      - name: ROLLCALL_ORDER
-        value: acquire-lock load-keys plan unstake verify-consensus scale wait-ready save-state release-lock
-      - name: ROLLCALL_RUN_KIND
-        value: Workflow
-      - name: ROLLCALL_RUN_NAME
-        value: '{{"{{"}}workflow.name}}'
-      - name: ROLLCALL_RUN_UID
-        value: '{{"{{"}}workflow.uid}}'
-      - name: ROLLCALL_RUN_NODE
-        value: '{{"{{"}}node.name}}'
-      - name: ROLLCALL_RUN_LABELS
-        value: '{{"{{"}}workflow.labels.json}}'
-      - name: ROLLCALL_POD
-        valueFrom:
-          fieldRef:
-            fieldPath: metadata.name
-      - name: ROLLCALL_HOST
-        valueFrom:
-          fieldRef:
-            fieldPath: spec.nodeName
-      - name: ROLLCALL_CLUSTER
-        valueFrom:
-          configMapKeyRef:
-            key: name
-            name: rollcall-cluster
-            optional: true
-      - name: ROLLCALL_SPOOL
-        value: /spool
-      - name: ROLLCALL_OUT
-        value: /spool/out
-      envFrom:
-      - configMapRef:
-          name: rollcall-settings
-          optional: true
-      - secretRef:
-          name: rollcall-settings
-          optional: true
-      image: {{ include "rollcall.image" . | toJson }}
-      name: verify-consensus
-      resources: {{ .Values.resources | toJson }}
-      securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
-      volumeMounts:
-      - mountPath: /spool
-        name: spool
-      - mountPath: /etc/rollcall/clusters
-        name: clusters
-        readOnly: true
-      - mountPath: /etc/rollcall/ca
-        name: ca
-        readOnly: true
-      {{- with .Values.image.pullPolicy }}
-      imagePullPolicy: {{ toJson . }}
-      {{- end }}
-    - command:
       - scale
       env:
       - name: ROLLCALL_OPERATION
@@ -3516,7 +3438,7 @@ spec:
       - name: ROLLCALL_REASON
         value: '{{"{{"}}inputs.parameters.reason}}'
       - name: ROLLCALL_ORDER
-        value: acquire-lock load-keys plan unstake verify-consensus scale wait-ready save-state release-lock
+        value: acquire-lock load-keys plan unstake scale wait-ready verify-consensus save-state release-lock
       - name: ROLLCALL_RUN_KIND
         value: Workflow
       - name: ROLLCALL_RUN_NAME
@@ -3594,7 +3516,7 @@ spec:
       - name: ROLLCALL_REASON
         value: '{{"{{"}}inputs.parameters.reason}}'
       - name: ROLLCALL_ORDER
-        value: acquire-lock load-keys plan unstake verify-consensus scale wait-ready save-state release-lock
+        value: acquire-lock load-keys plan unstake scale wait-ready verify-consensus save-state release-lock
       - name: ROLLCALL_RUN_KIND
         value: Workflow
       - name: ROLLCALL_RUN_NAME
@@ -3647,6 +3569,84 @@ spec:
       imagePullPolicy: {{ toJson . }}
       {{- end }}
     - command:
+      - verify-consensus
+      env:
+      - name: ROLLCALL_OPERATION
+        value: scale-down
+      - name: ROLLCALL_VALIDATORS
+        value: '{{"{{"}}inputs.parameters.validators}}'
+      - name: ROLLCALL_ABANDON_DELEGATIONS
+        value: '{{"{{"}}inputs.parameters.abandonDelegations}}'
+      - name: ROLLCALL_SIGNED_TX
+        value: '{{"{{"}}inputs.parameters.signedTx}}'
+      - name: ROLLCALL_NETWORK
+        value: '{{"{{"}}inputs.parameters.network}}'
+      - name: ROLLCALL_LOCK_WAIT
+        value: '{{"{{"}}inputs.parameters.lockWait}}'
+      - name: ROLLCALL_READY_TIMEOUT
+        value: '{{"{{"}}inputs.parameters.readyTimeout}}'
+      - name: ROLLCALL_TROUBLE_AFTER
+        value: '{{"{{"}}inputs.parameters.troubleAfter}}'
+      - name: ROLLCALL_DRY_RUN
+        value: '{{"{{"}}inputs.parameters.dryRun}}'
+      - name: ROLLCALL_USER
+        value: '{{"{{"}}inputs.parameters.user}}'
+      - name: ROLLCALL_REASON
+        value: '{{"{{"}}inputs.parameters.reason}}'
+      - name: ROLLCALL_ORDER
+        value: acquire-lock load-keys plan unstake scale wait-ready verify-consensus save-state release-lock
+      - name: ROLLCALL_RUN_KIND
+        value: Workflow
+      - name: ROLLCALL_RUN_NAME
+        value: '{{"{{"}}workflow.name}}'
+      - name: ROLLCALL_RUN_UID
+        value: '{{"{{"}}workflow.uid}}'
+      - name: ROLLCALL_RUN_NODE
+        value: '{{"{{"}}node.name}}'
+      - name: ROLLCALL_RUN_LABELS
+        value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_POD
+        valueFrom:
+          fieldRef:
+            fieldPath: metadata.name
+      - name: ROLLCALL_HOST
+        valueFrom:
+          fieldRef:
+            fieldPath: spec.nodeName
+      - name: ROLLCALL_CLUSTER
+        valueFrom:
+          configMapKeyRef:
+            key: name
+            name: rollcall-cluster
+            optional: true
+      - name: ROLLCALL_SPOOL
+        value: /spool
+      - name: ROLLCALL_OUT
+        value: /spool/out
+      envFrom:
+      - configMapRef:
+          name: rollcall-settings
+          optional: true
+      - secretRef:
+          name: rollcall-settings
+          optional: true
+      image: {{ include "rollcall.image" . | toJson }}
+      name: verify-consensus
+      resources: {{ .Values.resources | toJson }}
+      securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
+      volumeMounts:
+      - mountPath: /spool
+        name: spool
+      - mountPath: /etc/rollcall/clusters
+        name: clusters
+        readOnly: true
+      - mountPath: /etc/rollcall/ca
+        name: ca
+        readOnly: true
+      {{- with .Values.image.pullPolicy }}
+      imagePullPolicy: {{ toJson . }}
+      {{- end }}
+    - command:
       - save-state
       env:
       - name: ROLLCALL_OPERATION
@@ -3672,7 +3672,7 @@ spec:
       - name: ROLLCALL_REASON
         value: '{{"{{"}}inputs.parameters.reason}}'
       - name: ROLLCALL_ORDER
-        value: acquire-lock load-keys plan unstake verify-consensus scale wait-ready save-state release-lock
+        value: acquire-lock load-keys plan unstake scale wait-ready verify-consensus save-state release-lock
       - name: ROLLCALL_RUN_KIND
         value: Workflow
       - name: ROLLCALL_RUN_NAME
@@ -3750,7 +3750,7 @@ spec:
       - name: ROLLCALL_REASON
         value: '{{"{{"}}inputs.parameters.reason}}'
       - name: ROLLCALL_ORDER
-        value: acquire-lock load-keys plan unstake verify-consensus scale wait-ready save-state release-lock
+        value: acquire-lock load-keys plan unstake scale wait-ready verify-consensus save-state release-lock
       - name: ROLLCALL_RUN_KIND
         value: Workflow
       - name: ROLLCALL_RUN_NAME

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
@@ -23,7 +24,7 @@ import (
 
 // This file starts and stops validator pods for a scale-up or scale-down. A pod stops only after its validator has left
 // the consensus set. A pod starts only after the double-sign check: its key must not have signed the last
-// plan.UnsignedBlocksBeforeHandover blocks. The checks work on a census, which is a snapshot of the pods and the chain.
+// plan.UnsignedBlocksBeforeHandover blocks, except before a run removed it. The checks work on a census, which is a snapshot of the pods and the chain.
 
 // Scale starts and stops pods until the desired validators run. doubleSignTimeout bounds the double-sign check. Once
 // the pods run, the functions in finishers complete any restarts that earlier runs have left unfinished.
@@ -44,19 +45,11 @@ func Scale(
 	if operation.Get(s.EffectiveOperation()).OnlyStakes() { // the pods of leaving validators keep running until a later step stops them
 		podsToRun = podsToRun.Union(observed.NodeStates.ExpectedValidators())
 	}
+	if observed, err = awaitDeparture(ctx, s, observed, podsToRun); err != nil {
+		return step.Result{}, err
+	}
 	if err := checkPodsCanStop(observed, podsToRun); err != nil {
-		if !s.IsChainIdle(ctx, observed) {
-			return step.Result{}, err
-		}
-		// The chain produces blocks only for transactions, so a validator that has left might remain in the last
-		// block's set. Check the set of the next block instead.
-		observed, err = s.TakeCensus(ctx, census.Options{DesiredValidators: s.DesiredValidators, UseNextBlockSet: true})
-		if err == nil {
-			err = checkPodsCanStop(observed, podsToRun)
-		}
-		if err != nil {
-			return step.Result{}, err
-		}
+		return step.Result{}, err
 	}
 	if err := checkPeersStayConnected(ctx, s, observed, podsToRun); err != nil {
 		return step.Result{}, err
@@ -186,8 +179,7 @@ func checkPeersStayConnected(ctx context.Context, s *step.Session, observed *cen
 	return plan.CheckRemovalConnectivity(observed, leaving)
 }
 
-// awaitSafeStart waits until the new pods can start without double-signing. It returns the census of its last poll. For
-// a validator that has just left the set, the wait takes plan.UnsignedBlocksBeforeHandover blocks.
+// awaitSafeStart waits until the new pods can start without double-signing. It returns the census of its last poll.
 func awaitSafeStart(
 	ctx context.Context, s *step.Session, observed *census.Census, podsToRun roster.Ordinals, timeout step.WaitLimit,
 ) (*census.Census, error) {
@@ -266,13 +258,13 @@ func checkPodsCanStart(
 			plan.UnsignedBlocksBeforeHandover, commitCount, lastHeight-commitCount+1,
 			observed.WaitEstimateSuffix(int(plan.UnsignedBlocksBeforeHandover-commitCount))), nil
 	}
-	return checkRecentVotes(observed, starting, commits, history)
+	return checkRecentVotes(s.Network, observed, starting, commits, history)
 }
 
 // checkRecentVotes searches the recent commits for votes of the starting validators. Its results have the same meaning
 // as those of checkPodsCanStart.
 func checkRecentVotes(
-	observed *census.Census, starting []census.Validator, commits []chain.Commit, history pollHistory,
+	vnet *v1alpha1.ValidatorNetwork, observed *census.Census, starting []census.Validator, commits []chain.Commit, history pollHistory,
 ) (waitingFor string, err error) {
 	lastHeight := observed.Commits[len(observed.Commits)-1].Height
 	for _, validator := range starting {
@@ -286,6 +278,8 @@ func checkRecentVotes(
 				// The pod may start, although its validator was removed and has no stake. A StatefulSet cannot skip an
 				// ordinal, so the pods with higher ordinals can start only together with this pod, and the halted chain
 				// needs them.
+			case validator.SetEntry == nil && commit.Height < removalHeight(vnet, observed.NodeStates.Layout.Name(validator.Ordinal)):
+				// A run has since proven that the key left the set, and that its pod is gone. The key has not voted again.
 			case validator.SetEntry == nil: // the validator signed while it was in the set, and cannot sign now
 				return fmt.Sprintf("the key of %s to sign nothing for %d blocks: it signed block %d of %d%s",
 					displayName, plan.UnsignedBlocksBeforeHandover, commit.Height, lastHeight,

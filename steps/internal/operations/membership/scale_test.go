@@ -128,6 +128,7 @@ func TestMayStart(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		at, podGoneAt  int64 // heights of the signature, and of the pod's end (100 if not given)
+		removedAt      int64 // the height at the end of a scale-down that has removed the validator
 		member         *chain.SetMember
 		stands, halted bool
 		forNil         bool // the signature is a vote for no block
@@ -136,6 +137,9 @@ func TestMayStart(t *testing.T) {
 		"a key that signed nothing may start":                     {},
 		"a member that signs nothing may start":                   {member: &chain.SetMember{}},
 		"a key that signed and left is waited for":                {at: 81, waits: "the key of validator-4 to sign nothing for 20 blocks: it signed block 81 of 99"},
+		"a key that a scale-down has removed may start":           {at: 90, removedAt: 96},
+		"a key that signed after its removal is waited for":       {at: 97, removedAt: 90, waits: "the key of validator-4 to sign nothing for 20 blocks: it signed block 97 of 99"},
+		"a removed key that signs elsewhere is refused":           {at: 98, removedAt: 90, podGoneAt: 95, member: &chain.SetMember{}, refuse: "signed block 98, although validator-4 is not running here"},
 		"a key that signed 20 blocks ago may start":               {at: 79},
 		"a member that signed while its pod ran is waited for":    {at: 98, member: &chain.SetMember{}, waits: "the key of validator-4 to sign nothing for 20 blocks: it signed block 98 of 99; its pod has been gone since block 100"},
 		"a key that signs elsewhere and is in the set is refused": {at: 98, podGoneAt: 95, member: &chain.SetMember{}, refuse: "signed block 98, although validator-4 is not running here"},
@@ -151,6 +155,9 @@ func TestMayStart(t *testing.T) {
 			found.Commits = []chain.Commit{{Height: 99}}
 			found.Validators[0].Node = &chain.Node{Height: 100, Peers: 3}
 			n := &v1alpha1.ValidatorNetwork{}
+			if c.removedAt > 0 {
+				n.Status.History = []v1alpha1.Operation{{Type: "scale-down", Phase: v1alpha1.OperationSucceeded, Changed: []string{"validator-4"}, Height: c.removedAt}}
+			}
 			a := signed{at: c.at, none: c.forNil}
 			s := &step.Session{Collector: census.Collector{Network: n, Adapter: a}}
 			look := pollHistory{chainAdvanced: !c.stands, halted: c.halted, podGoneHeights: map[int]int64{}}
