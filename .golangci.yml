@@ -5,7 +5,7 @@
 version: "2"
 run:
   # Files behind tags are code too.
-  build-tags: [adopt, bench, browser, chain, daemons, e2e, integration, long, mutants, record, sim]
+  build-tags: [adopt, bench, browser, chain, daemons, e2e, integration, long, record, sim]
   modules-download-mode: readonly
   # Wait for another instance, such as an editor's, instead of failing.
   allow-serial-runners: true

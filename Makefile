@@ -55,8 +55,8 @@ test-long: ## all other tests; takes many hours, and resumes like every tier
 test-sim: ## the simulator: random histories and all pairs of operations; SEED=N replays one; ONLY=REGEXP selects scenarios
 	@test/sim/run.sh
 
-test-mutants: ### mutation tests of a new sample; IRREVERSIBLE=1 of the functions that permit something irreversible; SINCE=BRANCH of the changed lines
-	@$(GO) run ./tools/mutants $(if $(IRREVERSIBLE),-irreversible) $(if $(SINCE),-since '$(SINCE)') $(if $(SEED),-seed '$(SEED)')
+test-mutants: ### mutation tests of the functions that permit something irreversible; SINCE=BRANCH of the changed lines
+	@$(GO) run ./tools/mutants $(if $(SINCE),-since '$(SINCE)')
 
 test-gitops: ### the cluster scenarios with Flux and Argo CD
 	@export LABELS=gitops; $(runner) e2e
@@ -84,9 +84,6 @@ bench: ## measure times, counts and sizes against their goals; over an hour; ONL
 bench-snapshot: ### of make bench, only the unpacking of a 2 GiB lz4 snapshot; needs 5 GiB in TMPDIR
 	$(call need,lz4,lz4)
 	@test/gotest.sh . -tags bench -count=1 -timeout 30m -v -run '^TestSnapshot$$' ./test/bench
-
-bench-cold: ### a first `make demo` with empty caches, against version 0.3.0 or AGAINST: the phases, and the ratio of the total times
-	@test/bench-cold.sh
 
 session: ### run the demo's tutorial on the embedded cluster and record it in test/e2e/testdata/session.txt
 	@$(GO) -C test/e2e test -tags e2e -count=1 -timeout 0 -v -run //demo-tutorial -record

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
+
 	"github.com/kelseyhightower/envconfig"
 	"github.com/stretchr/testify/require"
 
@@ -15,7 +17,6 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps"
-	"github.com/rollcall-dev/rollcall/steps/roll"
 	"github.com/rollcall-dev/rollcall/steps/run"
 )
 
@@ -121,5 +122,5 @@ func TestAResumedUpgradeHasTheTimeoutOfASubmittedOne(t *testing.T) {
 	p, _ := operation.Get(operation.Upgrade).Parameter(operation.ParamReadyTimeout)
 	timeout, err := time.ParseDuration(p.Default)
 	require.NoError(t, err)
-	require.Equal(t, roll.MigrationLimit, timeout)
+	require.Equal(t, upgrade.DefaultMigrationTimeout, timeout)
 }

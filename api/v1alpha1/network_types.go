@@ -558,6 +558,13 @@ type BlockStatus struct {
 	Time string `json:"time"`
 }
 
+// CRDRevision is the revision of these types. The CRDs and the templates of the operations have it in the annotation
+// CRDRevisionAnnotation.
+const (
+	CRDRevision           = 7
+	CRDRevisionAnnotation = "rollcall.dev/crd-revision"
+)
+
 // ValidatorNetworkStatus is the observed state of a network.
 type ValidatorNetworkStatus struct {
 	// ObservedGeneration is the generation of the spec that this status reflects.
@@ -567,6 +574,11 @@ type ValidatorNetworkStatus struct {
 	// +kubebuilder:validation:Minimum=0
 	// +optional
 	Token int64 `json:"token,omitempty"`
+	// CRDRevision is the revision of the CRDs that the last run needed. Each run writes it first, so an outdated
+	// CRD stops the run before any change.
+	// +kubebuilder:validation:Maximum=7
+	// +optional
+	CRDRevision int32 `json:"crdRevision,omitempty"`
 	// Revision increases with every write of the status. Among the copies in several clusters, the
 	// copy with the highest token, and then the highest revision, is the newest.
 	// +kubebuilder:validation:Minimum=0

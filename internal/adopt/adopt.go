@@ -49,7 +49,7 @@ type Options struct {
 	Followers []string
 	// AutomaticRollouts lets Kubernetes deploy changed pod templates. By default, the adoption pauses the rollouts.
 	AutomaticRollouts bool
-	// HasOutdatedCRDs is true if the installed CRDs are too old to describe followers, Deployments, and pods that a Kubernetes operator owns.
+	// HasOutdatedCRDs is true if the installed CRDs lack a field of this version.
 	HasOutdatedCRDs bool
 	// ClustersWithoutCRDs lists the clusters in which the CRDs are not installed. A proposal for them cannot be applied.
 	ClustersWithoutCRDs []string
@@ -118,10 +118,7 @@ type adoption struct {
 	inventories map[string]*inventory // by cluster
 	nodes       []*node
 	adapter     chain.Adapter
-	// outdatedReason is a message that names the installed component, the CRDs or Rollcall itself, that is too old. It is empty if both
-	// support followers, Deployments, and pods that a Kubernetes operator owns.
-	outdatedReason string
-	secrets        map[string]map[string][]byte // cache of Secret data, by CLUSTER/NAME
+	secrets     map[string]map[string][]byte // cache of Secret data, by CLUSTER/NAME
 
 	existing *v1alpha1.ValidatorNetwork // nil for a new network
 	network  *v1alpha1.ValidatorNetwork // the proposed network

@@ -38,9 +38,8 @@ func (a *adoption) assignFollowers(context.Context) error {
 				WithAdvice("omit --follower %s", name)
 		}
 	}
-	onlyNamed := a.NoFollowers || a.outdatedReason != ""
 	for _, chainNode := range a.nodesWithRole(Ignored) {
-		if a.inSharedSet(chainNode) || onlyNamed && !named[chainNode] {
+		if a.inSharedSet(chainNode) || a.NoFollowers && !named[chainNode] {
 			continue
 		}
 		switch reason, fix := a.reasonNotFollower(chainNode, named[chainNode]); {
@@ -64,8 +63,6 @@ func (a *adoption) inSharedSet(chainNode *node) bool {
 func (a *adoption) reasonNotFollower(chainNode *node, named bool) (reason string, fix remedy.Advice) {
 	upgradeManually, includeAdvice := remedy.Text("upgrade it with its own tool"), remedy.Text("to include it, add --follower "+chainNode.name)
 	switch owner := metav1.GetControllerOf(chainNode.pod); {
-	case a.outdatedReason != "":
-		return a.outdatedReason, upgradeRollcallAdvice()
 	case chainNode.status.VotingPower > 0:
 		return "its key still has voting power", remedy.New("%s when it has left the consensus set", remedy.RunCommandAgain)
 	case len(chainNode.extraNodes) > 0:

@@ -9,7 +9,6 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
@@ -27,7 +26,6 @@ func TestNodesWithoutAStakeBecomeFollowersAndWitnesses(t *testing.T) {
 		s.deployment("rpc", 1, appsv1.RecreateDeploymentStrategyType, nodeTemplate("rpc"))
 		s.operatorPod("seed")
 		require.Empty(t, followersOf(s.adopt(Options{NoFollowers: true})))
-		require.Empty(t, s.adopt(Options{HasOutdatedCRDs: true}).Changes())
 
 		spec := s.adopt(Options{}).Network.Spec
 		require.Equal(t, validators, spec.Validators)
@@ -89,8 +87,5 @@ func TestANamedFollowerNeedsCurrentCRDs(t *testing.T) {
 	s := newSite(t)
 	s.set("val", 1)
 	s.set("sentry", 1)
-	_, err := s.try(Options{Followers: []string{"sentry"}, HasOutdatedCRDs: true})
-	require.Equal(t, fault.Config, fault.CodeOf(err))
-	require.ErrorContains(t, err, reasonOutdatedCRDs)
 	require.Equal(t, []string{"sentry"}, followersOf(s.adopt(Options{Followers: []string{"sentry"}})))
 }

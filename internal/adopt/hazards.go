@@ -34,9 +34,6 @@ func (a *adoption) findHazards(ctx context.Context) error {
 		a.warn("Rollcall is not installed in namespace "+a.namespace+", so no operation can run",
 			remedy.Text("install it: docs/guides/install.md"))
 	}
-	if a.outdatedReason != "" {
-		a.warn(a.outdatedReason+", so nodes without a stake are left out, and only StatefulSets can be restarted", upgradeRollcallAdvice())
-	}
 	a.checkFollowers()
 	for _, chainNode := range a.validatorNodes() {
 		if chainNode.isFuturePod {

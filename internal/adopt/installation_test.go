@@ -10,7 +10,7 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-func TestAnOlderInstallationGetsNoEntryThatItWouldMisread(t *testing.T) {
+func TestAnOlderInstallationIsRefused(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
 	s.set("val", 1)
@@ -19,10 +19,8 @@ func TestAnOlderInstallationGetsNoEntryThatItWouldMisread(t *testing.T) {
 	template := &batchv1.CronJob{ObjectMeta: named("scale-up")}
 	template.Labels = map[string]string{"app.kubernetes.io/part-of": "rollcall"}
 	s.add(template)
-	p := s.adopt(Options{})
-	require.Contains(t, hazardsOf(p), reasonOutdatedInstallation)
-	require.Empty(t, p.Network.Spec.Workload.Followers)
-	require.Equal(t, "no/no/no", answersOf(p)["val-operated"])
+	_, err := s.try(Options{})
+	require.ErrorContains(t, err, "upgrade Rollcall")
 
 	current, err := os.ReadFile("../../manifests/base/jobs.yaml")
 	require.NoError(t, err)
@@ -30,7 +28,9 @@ func TestAnOlderInstallationGetsNoEntryThatItWouldMisread(t *testing.T) {
 	template.Name = "scale-up"
 	_, err = s.api.BatchV1().CronJobs("ns").Update(t.Context(), template, metav1.UpdateOptions{})
 	require.NoError(t, err)
-	p = s.adopt(Options{})
+	_, err = s.try(Options{HasOutdatedCRDs: true})
+	require.ErrorContains(t, err, "the CRDs are older")
+	p := s.adopt(Options{})
 	require.Len(t, p.Network.Spec.Workload.Followers, 1)
 	require.Equal(t, "yes/no/no", answersOf(p)["val-operated"])
 }

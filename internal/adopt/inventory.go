@@ -41,8 +41,7 @@ func (a *adoption) takeInventory(ctx context.Context) error {
 			a.inventory = in
 		}
 	}
-	a.outdatedReason = a.findOutdatedComponent(ctx)
-	return nil
+	return a.checkInstallation(ctx)
 }
 
 // allNetworks returns an inventory with only the ValidatorNetworks, from all clusters. If several clusters store a network, it prefers the

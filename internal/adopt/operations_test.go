@@ -77,11 +77,6 @@ func TestASecondRunReplacesTheSelectorsOfOlderCRDs(t *testing.T) {
 	shared := s.set("val", 2)
 	s.deployment("val-deployed", 1, appsv1.RecreateDeploymentStrategyType, nodeTemplate("deployed"))
 	s.operatorPod("val-operated-pod")
-	p := s.adopt(Options{HasOutdatedCRDs: true})
-	require.Contains(t, hazardsOf(p), reasonOutdatedCRDs)
-	require.Equal(t, []string{"val-own"}, roster.LayoutOf(p.Network).StatefulSets())
-	require.Len(t, roster.LayoutOf(p.Network).Workloads(), 1)
-
 	partly, err := labels.Parse(appsv1.StatefulSetPodNameLabel + "!=val-1")
 	require.NoError(t, err)
 	require.Equal(t, "no/no/no", answersOf(s.adopt(Options{Selector: partly}))["val-0"], "its template is also that of a pod that was not queried")

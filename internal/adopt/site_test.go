@@ -105,7 +105,9 @@ func (s *site) operatorPod(name string) {
 func (s *site) try(o Options) (*Proposal, error) {
 	o.ChainID = "net"
 	a, ctx := &adoption{Options: o, clients: s.clients}, s.t.Context()
-	require.NoError(s.t, a.takeInventory(ctx))
+	if err := a.takeInventory(ctx); err != nil {
+		return nil, err
+	}
 	a.nodes = a.possibleNodes()
 	for _, v := range a.nodes {
 		v.key = bytes.Repeat([]byte(v.pod.Name), 32)[:32]

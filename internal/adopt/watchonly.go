@@ -30,8 +30,6 @@ func (a *adoption) reasonWatchOnly(chainNode *node) (reason string, fix remedy.A
 	case chainNode.deployment != nil && ptr.Deref(chainNode.deployment.Spec.Replicas, 1) != 1:
 		return "Deployment " + chainNode.deployment.Name + " does not have exactly one replica",
 			remedy.New("set replicas: 1, and %s", remedy.RunCommandAgain)
-	case a.outdatedReason != "" && !chainNode.hasOwnStatefulSet():
-		return a.outdatedReason, upgradeRollcallAdvice()
 	case chainNode.deployment != nil && slices.ContainsFunc(a.managedNodes(), chainNode.sharesWorkloadName):
 		return "another cluster also has a Deployment " + chainNode.deployment.Name,
 			remedy.Text("give each Deployment a name that is unique across the clusters")
@@ -115,7 +113,7 @@ func (a *adoption) replaceSelectors(context.Context) error {
 	for _, chainNode := range a.managedNodes() {
 		layout := a.layout()
 		ordinal, _ := layout.Ordinal(chainNode.name)
-		if reason, _ := a.reasonWatchOnly(chainNode); a.outdatedReason != "" || !layout.IsWatchOnly(ordinal) || reason != "" {
+		if reason, _ := a.reasonWatchOnly(chainNode); !layout.IsWatchOnly(ordinal) || reason != "" {
 			continue
 		}
 		if n, ok := withEntry(a.network, ordinal, chainNode.withWorkload(layout.NodeSpec(ordinal))); ok {

@@ -135,20 +135,6 @@ func (n *node) image() string {
 	return workload.NodeContainer(&corev1.Pod{ObjectMeta: template.ObjectMeta, Spec: template.Spec}).Image
 }
 
-// hasOwnStatefulSet reports whether the node's StatefulSet runs nothing but this node and the nodes that share its remote signer.
-func (n *node) hasOwnStatefulSet() bool {
-	if n.statefulSet == nil || int(n.replica()) >= workload.Replicas(n.statefulSet) {
-		return false
-	}
-	for replica := range workload.Replicas(n.statefulSet) {
-		runs := func(other *node) bool { return other.pod.Name == roster.PodName(n.statefulSet.Name, replica) }
-		if !runs(n) && !slices.ContainsFunc(n.signerGroup, runs) {
-			return false
-		}
-	}
-	return true
-}
-
 // replica returns the ordinal of the node's pod in its StatefulSet.
 func (n *node) replica() int32 {
 	ordinal, _ := roster.PodOrdinal(n.statefulSet.Name, n.pod.Name)

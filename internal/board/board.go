@@ -16,6 +16,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census/verdict"
+	"github.com/rollcall-dev/rollcall/internal/delay"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -84,8 +85,8 @@ func (b *Board) Run(ctx context.Context) {
 func (b *Board) PollOnce(ctx context.Context) View {
 	b.viewers.recordRequest()
 	b.pollCluster(ctx)
-	for delay := b.pollChain(ctx); b.snapshot().pageState() == loading && sleep(ctx, delay); {
-		delay = b.pollChain(ctx)
+	for wait := b.pollChain(ctx); b.snapshot().pageState() == loading && delay.Sleep(ctx, wait); {
+		wait = b.pollChain(ctx)
 	}
 	if b.snapshot().pageState() == loading {
 		b.update(func(f *Facts) { f.Chain.Errs = append(f.Chain.Errs, errNoResponseInTime) })
@@ -101,19 +102,7 @@ var errNoResponseInTime = fault.New(fault.Transient, "timed out waiting for a ch
 // pollWhileViewed calls poll repeatedly while the page has a viewer. poll returns the delay until its next call.
 func (b *Board) pollWhileViewed(ctx context.Context, poll func(context.Context) time.Duration) {
 	for b.viewers.waitForViewer(ctx) {
-		sleep(ctx, poll(ctx))
-	}
-}
-
-// sleep returns true after the duration, or false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-		return false
-	case <-t.C:
-		return true
+		delay.Sleep(ctx, poll(ctx))
 	}
 }
 

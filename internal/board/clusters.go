@@ -6,6 +6,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/textfile"
 )
 
 // A network can span several Kubernetes clusters. This file reports the clusters that the board cannot read. An ordinal
@@ -17,7 +18,7 @@ func (f *Facts) clusterOf(ordinal int) string { return roster.LayoutOf(f.Network
 // unreadableClusters returns the clusters that could not be read.
 func (f *Facts) unreadableClusters() (names []string) {
 	for _, ordinal := range f.NodesInUnreadableClusters {
-		if name := sanitize(f.clusterOf(ordinal)); !slices.Contains(names, name) {
+		if name := textfile.Line(f.clusterOf(ordinal)); !slices.Contains(names, name) {
 			names = append(names, name)
 		}
 	}

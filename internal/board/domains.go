@@ -8,6 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/rollcall-dev/rollcall/internal/census/domains"
+	"github.com/rollcall-dev/rollcall/internal/textfile"
 )
 
 // A failure domain is a Kubernetes node, a zone or a cluster: a group of validators that can fail together. This file
@@ -52,7 +53,7 @@ func failureDomains(f *Facts, signing *signingStatus, pageStatus pageState) (gro
 		shown := distribution.LimitedTo(maxDomainsShown)
 		for _, domain := range shown.Domains {
 			group.Domains = append(group.Domains,
-				Domain{Name: sanitize(domain.Name), Share: formatShare(domain.Power, distribution.Total), LossHaltsChain: domain.IfLost == domains.ChainHalts})
+				Domain{Name: textfile.Line(domain.Name), Share: formatShare(domain.Power, distribution.Total), LossHaltsChain: domain.IfLost == domains.ChainHalts})
 		}
 		if shown.Omitted > 0 {
 			group.Domains = append(group.Domains, Domain{Name: fmt.Sprintf("%d more", shown.Omitted)})

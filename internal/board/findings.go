@@ -6,6 +6,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/census/verdict"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/textfile"
 )
 
 // This file turns the detected problems of validators (their findings) into the advice on the page: what the user
@@ -18,8 +19,8 @@ func (f *Facts) adviceFor(title string, rows []validatorStatus) Advice {
 		findings[i] = row.Finding
 	}
 	finding := census.MostImportantFinding(findings)
-	advice := Advice{Title: title, Reason: capitalize(asSentence(finding.Message)), Command: sanitize(f.CommandContext.Line(finding.Command))}
-	switch instruction := capitalize(sanitize(f.CommandContext.Render(finding.Advice))); {
+	advice := Advice{Title: title, Reason: capitalize(asSentence(finding.Message)), Command: textfile.Line(f.CommandContext.Line(finding.Command))}
+	switch instruction := capitalize(textfile.Line(f.CommandContext.Render(finding.Advice))); {
 	case instruction == "":
 		advice.Command = f.CommandContext.Line(remedy.Verify())
 	case advice.Command == "":

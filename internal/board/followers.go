@@ -15,6 +15,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/textfile"
 )
 
 // A follower is a chain node of the network that is not a validator: a sentry, an RPC node or a seed. This file checks
@@ -82,7 +83,7 @@ func followerProblemsFromCensus(c *census.Census) map[string]string {
 func (view *View) addFollowers(f *Facts, pageStatus pageState) {
 	var failed []string
 	for _, ordinal := range roster.FollowersOf(f.Network) {
-		row := FollowerRow{Name: sanitize(roster.FollowerName(f.Network, ordinal)), Cluster: sanitize(f.clusterOf(ordinal))}
+		row := FollowerRow{Name: textfile.Line(roster.FollowerName(f.Network, ordinal)), Cluster: textfile.Line(f.clusterOf(ordinal))}
 		row.Note, row.HasProblem = f.followerNote(ordinal, pageStatus)
 		if row.HasProblem {
 			failed = append(failed, row.Name)

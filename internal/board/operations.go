@@ -14,6 +14,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/state/lock"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/textfile"
 )
 
 // This file describes the operation in progress and the past operations for the page. An operation, such as a scale-up,
@@ -31,8 +32,8 @@ func describeCurrentOperation(f *Facts, signing *signingStatus) CurrentOperation
 	}
 	info, holder, run := f.Lock.Info, f.Lock.Info.Holder, signing.run
 	current := CurrentOperation{
-		User:      cmp.Or(sanitize(holder.User), "An unknown user"),
-		Reason:    sanitize(holder.Reason),
+		User:      cmp.Or(textfile.Line(holder.User), "An unknown user"),
+		Reason:    textfile.Line(holder.Reason),
 		Activity:  "holds the lock",
 		Message:   describeLock(f, info),
 		StepIndex: -1,
@@ -119,7 +120,7 @@ func pastOperations(f *Facts) (entries []PastOperation) {
 		if op.FinishedAt == nil || len(entries) == maxHistory {
 			continue
 		}
-		entry := PastOperation{Title: plan.Title(&op), User: sanitize(op.User), Age: formatDuration(f.Now.Sub(op.FinishedAt.Time)) + " ago"}
+		entry := PastOperation{Title: plan.Title(&op), User: textfile.Line(op.User), Age: formatDuration(f.Now.Sub(op.FinishedAt.Time)) + " ago"}
 		if op.Phase == v1alpha1.OperationFailed {
 			entry.Failed, entry.Message = true, describeFailedStep(&op)+": "+f.renderStoredMessage(op.Message)
 			entry.Superseded = len(entries) > 0 || !meta.IsStatusConditionTrue(f.Network.Status.Conditions, v1alpha1.ConditionStalled)
@@ -136,7 +137,7 @@ func pastOperations(f *Facts) (entries []PastOperation) {
 }
 
 func describeFailedStep(op *v1alpha1.Operation) string {
-	return "Failed in step " + sanitize(cmp.Or(op.Step, "unknown"))
+	return "Failed in step " + textfile.Line(cmp.Or(op.Step, "unknown"))
 }
 
 // withoutTitle returns an operation's message without the leading type and count, which the

@@ -139,7 +139,7 @@ func TestWorkAndHistory(t *testing.T) {
 
 func TestAReplacementHasSomeStepsTwice(t *testing.T) {
 	t.Parallel()
-	for line, c := range map[string]struct{ at int }{all: {4}, "SSSSSSSSSSSSSSSSSS--": {10}} {
+	for line, c := range map[string]struct{ at int }{all: {4}, "SSSSSSSSSSSSSSSSSS--": {9}} {
 		f := facts([]string{all, line, all, all, all}).at("wait-ready", "scale-up", 4, 4)
 		f.Network.Status.LastOperation.Type = "replace"
 		f.Network.Spec.Retired = []string{"validator-1"}

@@ -16,6 +16,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/state/lock"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/textfile"
 )
 
 // This file turns the collected data into the dashboard's headline and its explanation: how many validators are
@@ -33,7 +34,7 @@ func Render(f *Facts) View {
 	}
 	view := View{
 		Version:          pageVersion,
-		Subtitle:         fmt.Sprintf("%s in %s, chain %s", vnet.Name, vnet.Namespace, sanitize(vnet.Spec.Chain.ChainID)),
+		Subtitle:         fmt.Sprintf("%s in %s, chain %s", vnet.Name, vnet.Namespace, textfile.Line(vnet.Spec.Chain.ChainID)),
 		Verdict:          health,
 		State:            health.State,
 		Severity:         SeverityUnknown,
@@ -69,7 +70,7 @@ func Render(f *Facts) View {
 		view.Detail = signing.describeDetail(f)
 	}
 	if found, halted := census.UpgradeFinding(vnet, f.Chain.Height); halted && pageStatus == chainHalted {
-		view.Headline = capitalize(sanitize(found.Message))
+		view.Headline = capitalize(textfile.Line(found.Message))
 		view.Detail = "It resumes once more than two thirds of the voting power run the new binary."
 	}
 	if view.SpokenHeadline == "" {

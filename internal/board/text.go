@@ -9,6 +9,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/textfile"
 )
 
 // maxTextLength limits text from an external source. It is large enough for a message of the ValidatorNetwork's
@@ -20,7 +21,7 @@ func errorSentence(err error) string { return asSentence(step.ErrorLine(err)) }
 
 // asSentence sanitizes and shortens external text, and ends it with a period.
 func asSentence(s string) string {
-	s = fault.TruncateMiddle(sanitize(s), maxTextLength)
+	s = fault.TruncateMiddle(textfile.Line(s), maxTextLength)
 	if s == "" || strings.HasSuffix(s, ".") {
 		return s
 	}
@@ -33,18 +34,6 @@ func capitalize(s string) string {
 		return s
 	}
 	return string(unicode.ToUpper(first)) + s[size:]
-}
-
-// sanitize removes invisible control and format characters from external text. Some of them reverse the direction of
-// the text that follows.
-func sanitize(s string) string {
-	return strings.Map(func(r rune) rune {
-		isJoiner := r == '\u200d' || r == '\u200c' // some scripts need the zero-width joiner and non-joiner
-		if unicode.In(r, unicode.Cf, unicode.Cc) && !isJoiner {
-			return -1
-		}
-		return r
-	}, s)
 }
 
 // formatShare formats a fraction as a percentage. It returns an empty string for zero.

@@ -9,6 +9,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/census/verdict"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/textfile"
 )
 
 // This file builds the page's table of validators. A validator's votes are a string with one letter for each block: S
@@ -23,7 +24,7 @@ func addValidators(view *View, f *Facts, signing *signingStatus, pageStatus page
 		view.FirstHeight, view.LastHeight = f.Chain.Commits[0].Height, f.Chain.Commits[blocks-1].Height
 	}
 	for _, row := range signing.rows {
-		v := ValidatorRow{Name: row.Name, Cluster: sanitize(f.clusterOf(row.Ordinal)), Share: formatShare(row.Power, signing.Power.Total), Votes: row.votes}
+		v := ValidatorRow{Name: row.Name, Cluster: textfile.Line(f.clusterOf(row.Ordinal)), Share: formatShare(row.Power, signing.Power.Total), Votes: row.votes}
 		if blocks > 0 {
 			v.VotesText = describeVotes(row.votes, view.FirstHeight)
 		}

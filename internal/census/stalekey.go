@@ -4,10 +4,8 @@ import (
 	"context"
 	"slices"
 
-	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/guardswitch"
@@ -91,12 +89,4 @@ func (col *Collector) checkPodMountsSecret(ctx context.Context, ordinal int, sec
 	return fault.New(fault.Refused, "the next pod of %s could get its previous key: pod %s has an older revision, which does not mount Secret %s",
 		col.Layout.DisplayName(ordinal), podName, secret).
 		WithAdvice("with the key that the node runs now in that Secret, run %s; then change the key and run this command again", remedy.Roll())
-}
-
-// wasImmutable reports whether a Secret is immutable, or was recreated from the manifest of an immutable Secret. Old
-// Rollcall releases made every key Secret immutable. Only those releases set both of the labels below, so the labels
-// identify such a manifest.
-func wasImmutable(secret *corev1.Secret) bool {
-	return ptr.Deref(secret.Immutable, false) ||
-		secret.Labels["app.kubernetes.io/part-of"] == "rollcall" && secret.Labels["app.kubernetes.io/component"] == "validator-keys"
 }

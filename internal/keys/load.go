@@ -11,7 +11,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"unicode/utf8"
+
+	"github.com/rollcall-dev/rollcall/internal/textfile"
 
 	"github.com/cosmos/go-bip39"
 
@@ -192,10 +193,12 @@ var unsupportedTypes = []string{
 // explainInvalidJSON describes why a key file cannot be parsed. Such a file is rejected rather than repaired,
 // because the validator's node reads the same file and would fail on it.
 func explainInvalidJSON(content []byte, err error) string {
-	text, savedAs := toUTF8(content)
+	text, notText := textfile.Decode(content)
 	switch _, isHexKey := parseHexKey(bytes.TrimPrefix(bytes.TrimSpace(text), []byte("0x"))); {
-	case savedAs != "":
-		return fmt.Sprintf("the file is saved as %s, which a node cannot read; save it as UTF-8 without a byte order mark", savedAs)
+	case notText != nil:
+		return notText.Error()
+	case !bytes.Equal(text, content):
+		return "the file has a byte order mark, which a node cannot read; save it as UTF-8 without that mark"
 	case isHexKey:
 		return "the key has a 0x prefix; remove the prefix"
 	case isEncodedTwice(text):
@@ -239,15 +242,15 @@ func Address(pub ed25519.PublicKey) string {
 // ParseOperator parses an operator key, and returns it in the format of Validator.Operator. It accepts a BIP39
 // mnemonic of 12, 15, 18, 21 or 24 English words, or a private key in hex with an optional 0x prefix. The hex key
 // has 64 digits, or 128 for an ed25519 key with its public part. Punctuation, numbered words and UTF-16 are
-// tolerated (see splitWords and toUTF8).
+// tolerated (see splitWords and textfile.Decode).
 //
 // It verifies a mnemonic's checksum. The caller must check that a hex key is valid for its curve.
 func ParseOperator(content []byte) (Secret, error) {
 	const errPrefix = "not an operator key: "
-	raw, _ := toUTF8(content)
+	raw, err := textfile.Decode(content)
 	switch text := bytes.TrimSpace(raw); {
-	case !utf8.Valid(text):
-		return nil, errors.New(errPrefix + "the content is not UTF-8 text; save it as UTF-8")
+	case err != nil:
+		return nil, fmt.Errorf(errPrefix+"%w", err)
 	case bytes.HasPrefix(text, []byte("-----BEGIN")):
 		return nil, errors.New(errPrefix + "the key is encrypted; export it with --unarmored-hex --unsafe")
 	case bytes.HasPrefix(text, []byte("{")):

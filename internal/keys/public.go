@@ -8,6 +8,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+
+	"github.com/rollcall-dev/rollcall/internal/textfile"
 )
 
 // typeSDK is the type name of an ed25519 public key in the Cosmos SDK's JSON format.
@@ -34,7 +36,10 @@ type publicKeyJSON struct {
 // same length as a public key, so the two cannot be told apart.
 func ParsePublic(content []byte) (ed25519.PublicKey, error) {
 	const errPrefix = "not a public key: "
-	text, _ := toUTF8(content)
+	text, err := textfile.Decode(content)
+	if err != nil {
+		return nil, fmt.Errorf(errPrefix+"%w", err)
+	}
 	parsed := &publicKeyJSON{}
 	// The decoder's error is not wrapped, because it may quote a private key.
 	if json.Unmarshal(text, parsed) != nil {

@@ -3,12 +3,13 @@ package kube
 import (
 	"context"
 	"fmt"
-	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	eventsv1 "k8s.io/api/events/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
 // ReportingController is the reportingController of every event.
@@ -40,21 +41,12 @@ func (c *Clients) RecordEvent(ctx context.Context, event Event, now time.Time) e
 		ObjectMeta:          metav1.ObjectMeta{Name: fmt.Sprintf("%s.%016x", event.Regarding.Name, now.UnixNano()), Namespace: c.Namespace},
 		EventTime:           metav1.NewMicroTime(now),
 		ReportingController: ReportingController,
-		ReportingInstance:   truncate(event.Instance, maxInstance),
+		ReportingInstance:   fault.TruncateMiddle(event.Instance, maxInstance),
 		Action:              event.Action,
 		Reason:              event.Reason,
-		Note:                truncate(event.Note, maxNote),
+		Note:                fault.TruncateMiddle(event.Note, maxNote),
 		Type:                event.Type,
 		Regarding:           event.Regarding,
 	}, metav1.CreateOptions{})
 	return WrapAPIError(err, "create", "events.events.k8s.io", c.Namespace, event.Regarding.Name)
-}
-
-// truncate shortens s to at most maxBytes bytes, without splitting a character.
-func truncate(s string, maxBytes int) string {
-	const ellipsis = " ..."
-	if len(s) <= maxBytes {
-		return s
-	}
-	return strings.ToValidUTF8(s[:maxBytes-len(ellipsis)], "") + ellipsis
 }

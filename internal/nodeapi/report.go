@@ -65,15 +65,15 @@ type Prepared struct {
 	// is no request.
 	ResyncID string `json:"resync"`
 	// SnapshotInterval is the number of blocks between the node's state sync snapshots, or 0 if the node takes
-	// none. It is nil if rollcall-node is too old to support resync requests.
-	SnapshotInterval *int64 `json:"snapshotInterval"`
+	// none.
+	SnapshotInterval int64 `json:"snapshotInterval"`
 	// HaltHeight is the value of HaltHeightVariable that is in effect.
 	HaltHeight int64 `json:"haltHeight"`
 	// JoinedExistingChain is true if the node has joined an existing chain. Such a node state-syncs from that chain's
 	// public nodes, and not from the other nodes of its ValidatorNetwork.
 	JoinedExistingChain bool `json:"joined"`
-	// SupportsRollback is true if rollcall-node keeps the previous data until the new data works. Older versions do not.
-	SupportsRollback bool `json:"reverts"`
+	// IsSupported is true for every rollcall-node that this version of Rollcall can work with; see nodepod.CheckWrapper.
+	IsSupported bool `json:"reverts"`
 	// SetAsideHeight is the last height of the chain data that the node has moved aside in order to state-sync; 0 if it
 	// has not done so. A node does that if it is so far behind that a state sync is faster than a replay of the missing
 	// blocks.

@@ -1,8 +1,8 @@
 // Package nodeapi defines the protocol between Rollcall's operations and rollcall-node, the wrapper that runs the chain
 // binary in a pod. Rollcall sends requests through a ConfigMap, and rollcall-node reports in its log.
 //
-// A request does not always arrive: the kubelet can serve the ConfigMap from a stale cache, and an older rollcall-node
-// ignores requests. Only a report in the log proves that a request has arrived.
+// A request does not always arrive: the kubelet can serve the ConfigMap from a stale cache.
+// Only a report in the log proves that a request has arrived.
 package nodeapi
 
 import (

@@ -6,7 +6,6 @@ import (
 	"fmt"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
-	"github.com/rollcall-dev/rollcall/internal/operation"
 )
 
 // FromStatus returns the plan that is stored in an operation's status, or an empty plan if there is none.
@@ -19,29 +18,6 @@ func FromStatus(op *v1alpha1.Operation) (p Plan, err error) {
 	}
 	p.Operation = cmp.Or(storedOperation(p), op.Type)
 	return p, nil
-}
-
-// storedOperation returns the operation's name for a stored plan; empty if it cannot be determined. Earlier Rollcall
-// releases stored plans without the name, so it is inferred from the fields that are set. No other code may infer it in
-// this way.
-func storedOperation(p Plan) string {
-	switch {
-	case p.Operation != "":
-		return p.Operation
-	case p.RollingRestart != nil && p.RollingRestart.Upgrade != nil:
-		return operation.Upgrade
-	case p.NewKeyAddress != "":
-		return operation.Rotate
-	case p.RollingRestart != nil:
-		return operation.Roll
-	case p.Handover != nil:
-		return operation.Handover
-	case p.Resync != nil:
-		return operation.Resync
-	case p.Recovery != nil:
-		return operation.Recover
-	}
-	return ""
 }
 
 // HasResynced reports whether the run with this UID has already replaced a node's chain data. A run keeps its UID when

@@ -14,8 +14,7 @@ type Request struct {
 	Height     int      `json:"height,omitempty"`
 	HaltHeight int      `json:"haltHeight,omitempty"`
 	NoRollback bool     `json:"noRollback,omitempty"`
-	// UsesSpecUpgrades is true if the Rollcall version that recorded the request stores upgrades in spec.upgrades.
-	// Earlier versions did not.
+	// UsesSpecUpgrades is true if the upgrade is in spec.upgrades; see Plan.UndeclaredImage.
 	UsesSpecUpgrades bool `json:"entered,omitempty"`
 }
 

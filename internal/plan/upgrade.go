@@ -25,8 +25,7 @@ type Upgrade struct {
 	// Image is the image to write into the pod template; empty if the template already has it.
 	Image         string `json:"image,omitempty"`
 	PreviousImage string `json:"from,omitempty"` // the template's image before the upgrade
-	// RequestedImage is the image of the entry in spec.upgrades. UsesSpecUpgrades is true if the Rollcall version that
-	// made the plan writes such entries; earlier versions did not.
+	// RequestedImage is the image of the entry in spec.upgrades. UsesSpecUpgrades is true if there is one; see Plan.UndeclaredImage.
 	RequestedImage   string `json:"requested,omitempty"`
 	UsesSpecUpgrades bool   `json:"entered,omitempty"`
 	// SwitchesInPlace is true if the nodes switch binaries themselves, as with Cosmovisor, and no pod is replaced.

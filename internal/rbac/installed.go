@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 
 	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -53,21 +52,8 @@ func ReadManifest(dir string) (Manifest, error) {
 	}
 }
 
-// SharedRules returns the rules of the Role "rollcall" in manifests/base, without those that a network's own Role
-// replaces: the rules that name specific objects, and the permission to patch every StatefulSet.
+// SharedRules returns the rules of the Role "rollcall", which serves all networks of a namespace.
 func SharedRules() ([]rbacv1.PolicyRule, error) {
 	base, err := ReadManifest("base")
-	if err != nil {
-		return nil, err
-	}
-	var shared []rbacv1.PolicyRule
-	for _, rule := range base.Roles[ServiceAccounts[0]] {
-		if slices.Contains(rule.Resources, "statefulsets") {
-			rule.Verbs = slices.DeleteFunc(rule.Verbs, func(verb string) bool { return verb == "patch" })
-		}
-		if len(rule.ResourceNames) == 0 {
-			shared = append(shared, rule)
-		}
-	}
-	return shared, nil
+	return base.Roles[ServiceAccounts[0]], err
 }

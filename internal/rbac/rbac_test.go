@@ -72,23 +72,3 @@ func TestTheSharedRulesReachNoKeyAndChangeNoWorkload(t *testing.T) {
 		}
 	}
 }
-
-// An installation with the chart has only the network's Role for these permissions.
-func TestTheRoleOfANetworkReplacesEveryDefaultName(t *testing.T) {
-	t.Parallel()
-	base, err := ReadManifest("base")
-	require.NoError(t, err)
-	n := network("validator", "{pod}-keys")
-	n.Spec.Safety.MaxValidators, n.Spec.Keys.OperatorSecret = roster.DefaultMaxValidators, "{pod}-operator"
-	rules := NetworkGrant(n, roster.LayoutOf(n)).Role.Rules
-	for _, r := range base.Roles["rollcall"] {
-		for _, verb := range r.Verbs {
-			anyName := slices.ContainsFunc(rules, func(own rbacv1.PolicyRule) bool {
-				return len(own.ResourceNames) == 0 && slices.Contains(own.Verbs, verb) && slices.Contains(own.Resources, r.Resources[0])
-			})
-			if !anyName {
-				require.Subset(t, namesFor(rules, verb, r.Resources[0]), r.ResourceNames, "%s %s", verb, r.Resources)
-			}
-		}
-	}
-}

@@ -8,8 +8,7 @@ import (
 // RestoreAdvice rebuilds Advice (a message with suggested commands in it) from its stored form: the text from
 // Advice.String, and the commands from Advice.Commands. The result always has the given text.
 //
-// A command that does not occur in the text is omitted. That happens if the text was shortened, or was overwritten by
-// an older Rollcall release that does not store commands.
+// A command that does not occur in the text is omitted. That happens if the text was shortened or overwritten.
 func RestoreAdvice(text string, commands []Command) Advice {
 	rendered := make([]string, len(commands))
 	for i, command := range commands {

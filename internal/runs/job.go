@@ -31,26 +31,15 @@ type Jobs struct {
 func (j Jobs) Submit(ctx context.Context, request Request) (Run, error) {
 	cronJobs := j.Kube.BatchV1().CronJobs(j.Namespace)
 	cronJob, err := cronJobs.Get(ctx, request.Template, metav1.GetOptions{})
-	if apierrors.IsNotFound(err) && operation.Get(request.Template).ChangesKey {
-		// The namespace might have Rollcall's first release installed. That release can run the operations that change
-		// a consensus key, but has no CronJobs for them. Borrow the CronJob of the rolling restart ("roll"), and pass
-		// the requested operation as a parameter.
-		parameters := map[string]string{operation.ParamOperation: request.Template}
-		maps.Copy(parameters, request.Parameters)
-		request.Parameters = parameters
-		cronJob, err = cronJobs.Get(ctx, operation.Roll, metav1.GetOptions{})
-	}
 	if apierrors.IsNotFound(err) {
 		return Run{}, fault.New(fault.Config, "CronJob %s/%s, the template for the Job, does not exist", j.Namespace, request.Template).
-			WithAdvice("install Rollcall in this namespace (docs/guides/install.md), or select another namespace with -n")
+			WithAdvice("install Rollcall in this namespace (docs/guides/install.md), upgrade it (docs/guides/upgrade-rollcall.md), or select another namespace with -n")
 	}
 	if err != nil {
 		return Run{}, kube.WrapAPIError(err, "get", "cronjobs.batch", j.Namespace, request.Template)
 	}
-	// Rollcall's first release would silently ignore the parameter noRollback. A CronJob of that release does not set
-	// the parameter's environment variable.
-	if slices.Contains(request.RequiredParameters, operation.ParamNoRollback) && !hasVariable(cronJob, operation.ParamNoRollback) {
-		return Run{}, unsupportedParameterError("CronJob", j.Namespace, cronJob.Name, operation.ParamNoRollback)
+	if err := CheckRevision("CronJob", cronJob); err != nil {
+		return Run{}, err
 	}
 	job := request.newJob(cronJob)
 	created, err := j.Kube.BatchV1().Jobs(j.Namespace).Create(ctx, job, metav1.CreateOptions{})
@@ -58,13 +47,6 @@ func (j Jobs) Submit(ctx context.Context, request Request) (Run, error) {
 		return Run{}, kube.WrapAPIError(err, "create", "jobs.batch", j.Namespace, job.Name)
 	}
 	return Run{Kind: jobKind, Namespace: j.Namespace, Name: job.Name, UID: string(created.UID)}, nil
-}
-
-// hasVariable reports whether a CronJob sets the environment variable of a parameter.
-func hasVariable(c *batchv1.CronJob, parameter string) bool {
-	return slices.ContainsFunc(c.Spec.JobTemplate.Spec.Template.Spec.Containers, func(c corev1.Container) bool {
-		return slices.ContainsFunc(c.Env, func(e corev1.EnvVar) bool { return e.Name == operation.EnvVar(parameter) })
-	})
 }
 
 // newJob returns the Job that "kubectl create job --from" would create, with the request's parameters added.

@@ -83,20 +83,14 @@ func TestJobs(t *testing.T) {
 		require.True(t, o.Succeeded)
 	})
 
-	t.Run("with the first release's CronJobs", func(t *testing.T) {
-		_, err := client.BatchV1().CronJobs(ns).Create(t.Context(), &batchv1.CronJob{ObjectMeta: metav1.ObjectMeta{Name: "roll"}, Spec: batchv1.CronJobSpec{
+	t.Run("with an outdated CronJob", func(t *testing.T) {
+		outdated := metav1.ObjectMeta{Name: "roll", Labels: map[string]string{"app.kubernetes.io/part-of": "rollcall"}}
+		_, err := client.BatchV1().CronJobs(ns).Create(t.Context(), &batchv1.CronJob{ObjectMeta: outdated, Spec: batchv1.CronJobSpec{
 			Schedule: "0 0 1 1 *", Suspend: ptr.To(true), JobTemplate: batchv1.JobTemplateSpec{Spec: batchv1.JobSpec{Template: run}},
 		}}, metav1.CreateOptions{})
 		require.NoError(t, err)
-		for _, name := range []string{"handover", "rotate"} {
-			submitted, err := jobs.Submit(t.Context(), runs.Request{Name: name, Template: name})
-			require.NoError(t, err)
-			job, err := client.BatchV1().Jobs(ns).Get(t.Context(), submitted.Name, metav1.GetOptions{})
-			require.NoError(t, err)
-			require.Contains(t, job.Spec.Template.Spec.Containers[0].Env, corev1.EnvVar{Name: "ROLLCALL_OPERATION", Value: name})
-		}
-		_, err = jobs.Submit(t.Context(), runs.Request{Name: "roll", Template: "roll", RequiredParameters: []string{"noRollback"}})
-		require.ErrorContains(t, err, "does not support parameter noRollback")
+		_, err = jobs.Submit(t.Context(), runs.Request{Name: "roll", Template: "roll"})
+		require.ErrorContains(t, err, "upgrade Rollcall in this namespace")
 		require.Equal(t, fault.Config, fault.CodeOf(err))
 	})
 

@@ -104,6 +104,9 @@ func (w *Workflows) Submit(ctx context.Context, request Request) (Run, error) {
 	if err != nil {
 		return Run{}, err
 	}
+	if err := CheckRevision("WorkflowTemplate", template); err != nil {
+		return Run{}, err
+	}
 	for _, name := range request.RequiredParameters {
 		if template.Spec.Arguments.GetParameterByName(name) == nil { // Argo ignores undeclared parameters
 			return Run{}, unsupportedParameterError("WorkflowTemplate", w.namespace, request.Template, name)

@@ -18,7 +18,8 @@ func TestEachStepOfAUsersWorkflowIsARunOfItsOwn(t *testing.T) {
 	}
 	require.Equal(t, "uid", uidOf("scale", "w[0].run"))
 	require.Equal(t, "uid", uidOf("upgrade", "w[2].run"))
-	require.Equal(t, uidOf("scale", "w[1].grow"), uidOf("scale", "w[1].grow"), "a retry")
+	first := uidOf("scale", "w[1].grow")
+	require.Equal(t, first, uidOf("scale", "w[1].grow"), "a retry")
 	require.NotEqual(t, uidOf("scale", "w[0].run"), uidOf("scale", "w[2].run"))
 	require.NotEqual(t, uidOf("scale", "w.grow"), uidOf("scale", "w.shrink"))
 }

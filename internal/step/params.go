@@ -2,10 +2,11 @@ package step
 
 import (
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
 	"unicode"
+
+	"github.com/distribution/reference"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/operation"
@@ -48,9 +49,6 @@ type Common struct {
 	Cluster            string `desc:"name of the member cluster that contains the run's object; only with spec.clusters"`
 	ClustersKubeconfig string `split_words:"true" default:"/etc/rollcall/clusters/kubeconfig" desc:"kubeconfig with a context per member cluster; read only when the network has spec.clusters"`
 }
-
-// IsRepair reports whether the run repairs drift. Every step's Config type embeds Common, and so has this method.
-func (c Common) IsRepair() bool { return c.Repair }
 
 // Operation is the name of an operation, such as scale-up.
 type Operation = operation.Name
@@ -125,12 +123,9 @@ func (v *ValidatorCount) UnmarshalText(b []byte) error {
 	return nil
 }
 
-var imageName = regexp.MustCompile(`^[a-zA-Z0-9[][-a-zA-Z0-9._/:@[\]]*$`)
-
-// CheckImage returns an error with the code fault.Config if text has a character that is invalid in a container image
-// reference.
+// CheckImage returns an error with the code fault.Config if text is not the reference of a container image.
 func CheckImage(text string) error {
-	if imageName.MatchString(text) {
+	if _, err := reference.ParseNormalizedNamed(text); err == nil {
 		return nil
 	}
 	return fault.New(fault.Config, "%q is not a valid image name", text).WithAdvice("use the form registry.example.com/chain:v1")

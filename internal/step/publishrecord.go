@@ -20,7 +20,7 @@ func (s *Session) publishRecord(ctx context.Context, hasFailed bool) {
 		defer cancel()
 		n, err := s.Store.Get(ctx)
 		if err != nil {
-			s.Log.Warn("cannot read the run's result", "error", err)
+			s.Log.Debug("cannot read the run's result", "error", err)
 		} else if recorded := network.FindOperation(n, s.Common.RunUID, s.Common.Operation); recorded != nil {
 			record = *recorded
 		}

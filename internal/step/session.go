@@ -13,6 +13,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/rollcall-dev/rollcall/internal/textfile"
+
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/client-go/rest"
 
@@ -334,14 +336,14 @@ func (s *Session) RunReference() v1alpha1.RunReference {
 	return v1alpha1.RunReference{APIVersion: apiVersion, Kind: common.RunKind, Name: common.RunName, UID: common.RunUID, Cluster: common.Cluster}
 }
 
-// maxRecordedReason leaves room for an ellipsis below the CRD's limit.
-const maxRecordedReason = 250
+// recordedText returns a user's name or a reason as one printable line that the CRDs accept.
+func recordedText(text string) string { return fault.Truncate(textfile.Line(text), 250) }
 
 // OperationRecord returns the record of this run for status.lastOperation.
 func (s *Session) OperationRecord(desiredCount int32, token int64) v1alpha1.Operation {
 	return v1alpha1.Operation{
-		Type: string(s.Common.Operation), Validators: desiredCount, Step: s.Step, Run: s.RunReference(), User: s.user(), Token: token,
-		Reason: fault.Truncate(s.Common.Reason, maxRecordedReason),
+		Type: string(s.Common.Operation), Validators: desiredCount, Step: s.Step, Run: s.RunReference(), User: recordedText(s.user()), Token: token,
+		Reason: recordedText(s.Common.Reason),
 	}
 }
 
@@ -368,8 +370,8 @@ func (s *Session) NewReadOnlyLock(n *v1alpha1.ValidatorNetwork) (*lock.Lock, err
 		Name: name,
 		TTL:  plan.LockTTL(n, s.Common.RunUID),
 		Holder: v1alpha1.Holder{
-			Run: s.RunReference(), User: s.user(), Host: s.host(), Pod: s.Common.Pod,
-			Operation: string(s.Common.Operation), Step: s.Step, Reason: s.Common.Reason,
+			Run: s.RunReference(), User: recordedText(s.user()), Host: s.host(), Pod: s.Common.Pod,
+			Operation: string(s.Common.Operation), Step: s.Step, Reason: recordedText(s.Common.Reason),
 		},
 		HighestKnownToken: func(ctx context.Context) (int64, error) { return s.highestToken(ctx, n) },
 		Logger:            s.Log,

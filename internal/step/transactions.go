@@ -8,9 +8,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/guardswitch"
-	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
@@ -54,17 +52,13 @@ func (s *Session) forgetTransactions(ctx context.Context, kind v1alpha1.TxKind) 
 // recordTransaction adds a transaction to the status. It drops the records that have expired, and those of the same
 // kind and account.
 func (s *Session) recordTransaction(ctx context.Context, tx v1alpha1.InFlightTx) error {
-	n, err := s.Store.UpdateStatus(ctx, s.LockHold.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
+	_, err := s.Store.UpdateStatus(ctx, s.LockHold.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
 		obsolete := func(old v1alpha1.InFlightTx) bool {
 			return old.Until < tx.Height || old.Kind == tx.Kind && old.Account == tx.Account
 		}
 		n.Status.Transactions = append(slices.DeleteFunc(n.Status.Transactions, obsolete), tx)
 		return true
 	})
-	if err == nil && !slices.Contains(n.Status.Transactions, tx) { // an older CRD makes the API server prune the field
-		return fault.New(fault.Config, "the ValidatorNetwork CRD has no field status.transactions").
-			WithAdvice("update the CRDs: %s", remedy.UpdateCRDs())
-	}
 	return err
 }
 

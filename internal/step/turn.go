@@ -10,6 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/rollcall-dev/rollcall/internal/step/spool"
+
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/step/filelock"
@@ -118,9 +120,10 @@ func (t *turn) skip(previousState string) string {
 	return t.previousStep + " was interrupted"
 }
 
-// awaitFinalState waits until the step that owns a state file has exited, and returns its last state.
+// awaitFinalState waits until the step that owns a state file has exited, and returns its last state. A step that was
+// killed before it could create the file counts as interrupted after spool.StartLimit.
 func awaitFinalState(path string) string {
-	for ; ; time.Sleep(turnPollInterval) {
+	for start := time.Now(); time.Since(start) < spool.StartLimit; time.Sleep(turnPollInterval) {
 		f, err := os.Open(path)
 		if err != nil {
 			continue // the step has not started yet
@@ -135,6 +138,7 @@ func awaitFinalState(path string) string {
 			return state
 		}
 	}
+	return turnInterrupted
 }
 
 // end records the step's result. The next step reads it when this process has exited.

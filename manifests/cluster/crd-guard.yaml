@@ -1,6 +1,6 @@
 # All networks of a cluster share the CRDs, and an older schema drops the status fields that it lacks. Helm 4 and
 # GitOps tools apply a chart's CRDs over existing ones, and a released chart cannot be changed, so the API server
-# must refuse the downgrade. CRDs of 0.3.0 and earlier have no revision.
+# must refuse the downgrade.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -20,14 +20,8 @@ spec:
         [oldObject, object].map(crd,
         has(crd.metadata.annotations) && 'rollcall.dev/crd-revision' in crd.metadata.annotations
         ? int(crd.metadata.annotations['rollcall.dev/crd-revision']) : 0)
-    # An apply keeps an annotation that it omits and that another writer has set. So a CRD without a revision
-    # is also recognized by its schema: 0.3.0 lacks this field, and its schema of the lock is the current one.
-    - name: laterSchema
-      expression: >-
-        [oldObject, object].map(crd, crd.spec.versions.exists(v,
-        v.?schema.?openAPIV3Schema.?properties.?status.?properties.?roster.?items.?properties.?inFlight.hasValue()))
   validations:
-    - expression: variables.revisions[1] >= variables.revisions[0] && (variables.laterSchema[1] || !variables.laterSchema[0])
+    - expression: variables.revisions[1] >= variables.revisions[0]
       reason: Forbidden
       message: >-
         the cluster has a newer version of this CRD, which also serves older versions of Rollcall;

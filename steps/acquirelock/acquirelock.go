@@ -100,7 +100,7 @@ func acquire(ctx context.Context, s *step.Session, cfg Config) (step.Result, err
 		} else {
 			network.BeginOperation(n, op, s.Now())
 		}
-		n.Status.LastRequest = lastRequest
+		n.Status.LastRequest, n.Status.CRDRevision = lastRequest, v1alpha1.CRDRevision
 		if !cfg.Repair {
 			network.ResetAttempts(n)
 		}
@@ -119,7 +119,7 @@ func acquire(ctx context.Context, s *step.Session, cfg Config) (step.Result, err
 	}
 	s.Network = n
 	msg := fmt.Sprintf("%s started by %s (%s)", operation.Get(op.Type).HeadlineWithUnit(desiredCount), op.User, plan.DescribeRun(&op))
-	s.RecordEvent(ctx, network.EventNormal, "Started", msg)
+	s.RecordEvent(ctx, network.EventNormal, v1alpha1.EventStarted, msg)
 	return step.Result{
 		Message: msg,
 		Outputs: map[string]string{

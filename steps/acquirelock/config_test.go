@@ -14,9 +14,9 @@ func TestAConfigReportsARepair(t *testing.T) {
 	var cfg acquirelock.Config
 	t.Setenv("ROLLCALL_REASON", "drift: a user's own text")
 	require.NoError(t, envconfig.Process("rollcall", &cfg))
-	require.False(t, cfg.IsRepair())
+	require.False(t, cfg.Repair)
 
 	t.Setenv("ROLLCALL_REPAIR", "true")
 	require.NoError(t, envconfig.Process("rollcall", &cfg))
-	require.True(t, cfg.IsRepair())
+	require.True(t, cfg.Repair)
 }

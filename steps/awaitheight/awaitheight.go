@@ -20,7 +20,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
 )
@@ -28,7 +27,7 @@ import (
 // Config holds the step's settings, which are read from environment variables.
 type Config struct {
 	step.Common
-	Target
+	upgrade.Target
 	LockWait time.Duration `split_words:"true" default:"0s" desc:"for a proposal: how long to wait if another run holds the lock; 0s tries once"`
 }
 
@@ -41,33 +40,4 @@ func run(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) 
 		return step.Result{}, err
 	}
 	return upgrade.AwaitHeight(ctx, s, cfg.Target)
-}
-
-// Target describes the upgrade that a user requests, such as its image and its expected height.
-type Target = upgrade.Target
-
-// Next identifies the chain's next upgrade, which is the upgrade that a run carries out.
-type Next = upgrade.Upcoming
-
-// ErrHaltHeightUnset reports that the chain nodes are not yet configured with the upgrade's halt height. A rolling
-// restart configures them.
-var ErrHaltHeightUnset = upgrade.ErrHaltHeightUnset
-
-// Find returns the upgrade that a run carries out. If height is not 0, it must be that upgrade's height.
-func Find(ctx context.Context, s *step.Session, height int64) (Next, error) {
-	return upgrade.Find(ctx, s, height)
-}
-
-// Plan returns Rollcall's plan of changes for the upgrade, computed once from the current state of the chain and the
-// cluster. It does not wait for a chain node. To also check that the plan can be carried out, use Planned.
-func Plan(ctx context.Context, s *step.Session, target Target) (*plan.Plan, error) {
-	return upgrade.Draft(ctx, s, target)
-}
-
-// Planned returns the same plan as Plan, but only after checking it. Despite its name, it does not read a stored plan.
-// It differs from Plan in two ways:
-//   - If no chain node responds, it retries for a limited time.
-//   - It returns an error if it finds a problem that would make the upgrade fail at its height.
-func Planned(ctx context.Context, s *step.Session, target Target) (*plan.Plan, error) {
-	return upgrade.DraftAndCheck(ctx, s, target)
 }

@@ -38,12 +38,12 @@ func TestABackupCountsItsKeysAndNamesTheMissingOnes(t *testing.T) {
 		"a remote signer and another key": {func(f *steptest.Fake) {
 			f.Validators[1].HasRemoteSigner, f.Validators[3].SecretKeyNumber = true, steptest.SpareKey
 		},
-			`incomplete.* 3 consensus keys.*no consensus key of validator-3 .*another key`},
+			`incomplete.* 4 consensus keys.*no consensus key of validator-3 .*another key`},
 		"a remote signer": {func(f *steptest.Fake) { f.Validators[1].HasRemoteSigner = true }, `4 consensus keys.*warning: no consensus key of validator-1 .*remote signer`},
 		"a wrong entry":   {func(f *steptest.Fake) { f.Network.Spec.Keys.ConsensusEntry = "other" }, `incomplete.* 0 consensus keys.*no valid private key`},
 		"a handover": {func(f *steptest.Fake) {
 			f.Network.Status.Roster[2].Transition = &v1alpha1.Transition{Kind: v1alpha1.TransitionHandover}
-		}, `incomplete.* 4 consensus keys.*no consensus key of validator-2 .a restore omits`},
+		}, `incomplete.* 5 consensus keys.*no consensus key of validator-2 .a restore omits`},
 	} {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
 			f.Network.Spec.Keys.OperatorSecret, f.Network.Spec.Keys.OperatorEntry = "operator-{ordinal}", "operator"

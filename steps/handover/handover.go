@@ -34,7 +34,7 @@ import (
 // Config holds the step's settings, which are read from environment variables.
 type Config struct {
 	step.Common
-	readiness.Patience
+	readiness.Timeouts
 	ReleaseTimeout step.WaitLimit `split_words:"true" default:"40 blocks, at least 3m" desc:"timeout for the old pod to terminate and for its key to stay without a vote for 20 blocks"`
 }
 
@@ -43,5 +43,5 @@ var Step = step.New("handover", "move a validator's consensus key to another sig
 	step.RequiresLock("no key is handed over"))
 
 func run(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
-	return handover.Run(ctx, s, cfg.Patience, cfg.ReleaseTimeout)
+	return handover.Run(ctx, s, cfg.Timeouts, cfg.ReleaseTimeout)
 }

@@ -113,7 +113,7 @@ func loadKeys(ctx context.Context, s *step.Session, _ Config) (step.Result, erro
 		note := fmt.Sprintf("%s now has consensus key %s, as registered on the chain", s.Layout.DisplayName(ordinal), identities[ordinal].Address)
 		s.Log.Info(note)
 		if s.LockHold != nil {
-			s.RecordEvent(ctx, network.EventNormal, "KeyRotated", note)
+			s.RecordEvent(ctx, network.EventNormal, v1alpha1.EventKeyRotated, note)
 		}
 	}
 	return summarize(loaded), nil

@@ -11,7 +11,6 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations"
@@ -32,7 +31,7 @@ type Config struct {
 	step.Common
 	upgrade.Target
 	resync.Source
-	readiness.Patience
+	readiness.Timeouts
 	Yes          bool                   `desc:"for a resync: confirms that the previous chain data is deleted"`
 	NoRollback   bool                   `split_words:"true" desc:"for a roll: keep the new pod template on a validator that does not sign with it, for releases that migrate data"`
 	AtOnce       operation.RestartLimit `split_words:"true" default:"1" desc:"for a roll: maximum number of concurrent restarts, or auto"`
@@ -44,7 +43,7 @@ type Config struct {
 }
 
 func (c Config) planningOptions() planning.Options {
-	return planning.Options{Timeouts: c.Patience, Finishers: operations.Finishers}
+	return planning.Options{Timeouts: c.Timeouts, Finishers: operations.Finishers}
 }
 
 // Step is the plan command.
@@ -122,12 +121,4 @@ func planResync(ctx context.Context, s *step.Session, cfg Config) (step.Result, 
 
 func planRecovery(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
 	return recovery.Plan(ctx, s, cfg.planningOptions(), cfg.Image)
-}
-
-// MayArrive checks a validator whose consensus key is about to move here from another ValidatorNetwork on the same
-// chain. Until the move, its chain node in this network runs with a temporary consensus key, which id holds. On a chain
-// with staking, MayArrive returns an error unless the operator account has a stake, and the staked consensus key
-// differs from the temporary key.
-func MayArrive(s *step.Session, ordinal int, id chain.Identity, record chain.StakingRecord) error {
-	return handover.CheckMayArrive(s, ordinal, id, record)
 }

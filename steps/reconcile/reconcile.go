@@ -33,7 +33,7 @@ import (
 // Config holds the step's settings, which are read from environment variables.
 type Config struct {
 	step.Common
-	Settings
+	reconciler.Settings
 	JobDeadline time.Duration `split_words:"true" desc:"deadline that the step gives its own Job after 10 seconds, so that the CronJob's short deadline ends only pods that cannot start; if empty, the Job is not changed"`
 }
 
@@ -52,7 +52,7 @@ func reconcile(ctx context.Context, s *step.Session, cfg Config) (step.Result, e
 		return step.Result{}, err
 	}
 	printReport := func(report drift.Report) error { return report.Write(os.Stdout) }
-	outcome, err := Once(ctx, s, Options{Settings: cfg.Settings, Show: printReport})
+	outcome, err := reconciler.ReconcileOnce(ctx, s, reconciler.Options{Settings: cfg.Settings, Show: printReport}, run.Operate)
 	if err != nil {
 		return step.Result{}, err
 	}
@@ -65,28 +65,3 @@ func reconcile(ctx context.Context, s *step.Session, cfg Config) (step.Result, e
 	}
 	return res, errors.Join(outcome.Failure, outcome.Unguarded)
 }
-
-// Once runs one reconciliation: it compares the network with its desired state, and repairs it if necessary.
-func Once(ctx context.Context, s *step.Session, options Options) (Outcome, error) {
-	return reconciler.ReconcileOnce(ctx, s, options, run.Operate)
-}
-
-type (
-	// Settings are the settings that the reconcile CronJob and the watcher Deployment share.
-	Settings = reconciler.Settings
-	// Options configure one reconciliation.
-	Options = reconciler.Options
-	// Outcome is the result of one reconciliation.
-	Outcome = reconciler.Outcome
-	// Ending is how a reconciliation ended.
-	Ending = reconciler.Ending
-)
-
-// The possible values of Ending.
-const (
-	AsWanted = reconciler.InDesiredState // the network has its desired state
-	Busy     = reconciler.RunInProgress  // another run is in progress
-	Reported = reconciler.DriftReported  // there is drift, but no repair is allowed or needed
-	Repaired = reconciler.Repaired       // a repair has succeeded
-	Failed   = reconciler.RepairFailed   // a repair has failed
-)

@@ -21,7 +21,7 @@ import (
 // Config holds the step's settings, which are read from environment variables.
 type Config struct {
 	step.Common
-	readiness.Patience
+	readiness.Timeouts
 }
 
 // Step is the restart-chain command.
@@ -29,10 +29,5 @@ var Step = step.New("restart-chain", "restart all validators of a halted chain t
 	step.RequiresLock("no validator is restarted"))
 
 func run(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
-	return recovery.Run(ctx, s, cfg.Patience)
-}
-
-// Verify returns an error if the chain produces blocks again, but the recovery that the user requested is incomplete.
-func Verify(ctx context.Context, s *step.Session, image string) error {
-	return recovery.Verify(ctx, s, image)
+	return recovery.Run(ctx, s, cfg.Timeouts)
 }

@@ -17,10 +17,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/rollcall-dev/rollcall/internal/textfile"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
@@ -200,6 +201,9 @@ func describeLeavingValidators(ctx context.Context, s *step.Session, target *v1a
 	return "Validators that the next reconciliation or scale-down would unstake: " + strings.Join(names, ", ")
 }
 
+// maxIdentityFile is the size limit of an age identity file, in bytes.
+const maxIdentityFile = 64 << 10
+
 // decryptKeys returns the keys to restore from the backup, or nil if the user has specified no age identity file.
 func decryptKeys(ctx context.Context, cfg Config, s *step.Session, doc *backup.Document, currentState backup.LiveState) (*backup.RestorableSecrets, error) {
 	if cfg.IdentityFile == "" {
@@ -208,7 +212,7 @@ func decryptKeys(ctx context.Context, cfg Config, s *step.Session, doc *backup.D
 	if doc.Keys == nil {
 		return nil, fault.New(fault.Config, "restore keys: the backup contains no keys").WithAdvice("omit the identity file")
 	}
-	ageIdentity, err := os.ReadFile(cfg.IdentityFile)
+	ageIdentity, err := textfile.ReadFile(cfg.IdentityFile, maxIdentityFile)
 	if err != nil {
 		return nil, fault.New(fault.Config, "read the identity file").Wrap(err)
 	}
@@ -275,7 +279,7 @@ func applyRestore(
 	if err := errors.Join(err, targetErr); err != nil {
 		return step.Result{}, err
 	}
-	if err := s.Store.RecordEvent(ctx, vnet, network.EventNormal, "Restored", s.Step, res.Message); err != nil {
+	if err := s.Store.RecordEvent(ctx, vnet, network.EventNormal, v1alpha1.EventRestored, s.Step, res.Message); err != nil {
 		s.Log.Warn("event not recorded", "error", err)
 	}
 	return res, nil

@@ -15,7 +15,6 @@ package resync
 import (
 	"context"
 
-	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/resync"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/unjail"
@@ -25,8 +24,8 @@ import (
 // Config holds the step's settings, which are read from environment variables.
 type Config struct {
 	step.Common
-	Source
-	readiness.Patience
+	resync.Source
+	readiness.Timeouts
 	unjail.Limits
 }
 
@@ -34,11 +33,5 @@ type Config struct {
 var Step = step.New("resync", "replace a validator's chain data, and verify that it signs again", run, step.RequiresLock("no data is replaced"))
 
 func run(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
-	return resync.Run(ctx, s, cfg.Source, cfg.Patience, cfg.Limits)
+	return resync.Run(ctx, s, cfg.Source, cfg.Timeouts, cfg.Limits)
 }
-
-// Source specifies where the new chain data comes from, and what happens to the previous data.
-type Source = resync.Source
-
-// Describe returns the data source of a valid resync request as text for the user, without credentials.
-func Describe(request v1alpha1.ResyncRequest) string { return resync.Describe(request) }

@@ -31,7 +31,7 @@ import (
 // Config holds the step's settings, which are read from environment variables.
 type Config struct {
 	step.Common
-	readiness.Patience
+	readiness.Timeouts
 	AtOnce        operation.RestartLimit `split_words:"true" default:"1" desc:"maximum number of validators to restart concurrently, within the quorum rules, or auto for the largest such batches, by failure domain; the first signing validator is always restarted alone"`
 	SettleTimeout step.WaitLimit         `split_words:"true" default:"10 blocks, at least 1m" desc:"how long to wait for an unavailable validator before a restart is refused; in an upgrade, how long to wait for a node that is behind"`
 }
@@ -70,5 +70,5 @@ func run(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) 
 	if !ok || recorded.RollingRestart == nil {
 		return step.Result{Message: "the plan has no validator to restart"}, nil
 	}
-	return restartPods(ctx, s, cfg, restart.New(s, cfg.Patience), recorded)
+	return restartPods(ctx, s, cfg, restart.New(s, cfg.Timeouts), recorded)
 }

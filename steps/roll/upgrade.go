@@ -5,12 +5,7 @@ import (
 	"time"
 
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
 )
-
-// MigrationLimit is the default time that a pod may take to become ready after an upgrade. It is long, because the new
-// binary may have to migrate the chain's data first.
-const MigrationLimit = upgrade.DefaultMigrationTimeout
 
 // WithReadyTimeout returns a variant of the roll step that waits for the given time until a pod is ready, regardless of
 // the ReadyTimeout in the environment.

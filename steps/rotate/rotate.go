@@ -21,7 +21,7 @@ import (
 // Config holds the step's settings, which are read from environment variables.
 type Config struct {
 	step.Common
-	readiness.Patience
+	readiness.Timeouts
 	RotateTimeout step.WaitLimit `split_words:"true" default:"10 blocks, at least 1m" desc:"timeout for the last block of the old key"`
 }
 
@@ -29,5 +29,5 @@ type Config struct {
 var Step = step.New("rotate", "change a validator's consensus key on the chain", run, step.RequiresLock("no key is rotated"))
 
 func run(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
-	return rotate.Run(ctx, s, cfg.Patience, cfg.RotateTimeout)
+	return rotate.Run(ctx, s, cfg.Timeouts, cfg.RotateTimeout)
 }

@@ -81,11 +81,8 @@ func earlierSuccess(ctx context.Context, s *step.Session) (*v1alpha1.Operation, 
 	return runs.FindSucceededOperation(vnet, s.Common.RunUID, s.Common.Operation), nil
 }
 
-// Decision describes an operation that the caller has chosen, and that runs without a Workflow or Job.
-type Decision = reconciler.Decision
-
 // Operate runs an operation's steps in this process.
-func Operate(ctx context.Context, s *step.Session, decision Decision) (step.Result, error) {
+func Operate(ctx context.Context, s *step.Session, decision reconciler.Decision) (step.Result, error) {
 	steps := slices.Clone(Chains[decision.Operation])
 	for i := range steps {
 		if steps[i].Name() == acquirelock.Step.Name() {

@@ -65,7 +65,7 @@ func save(ctx context.Context, s *step.Session, _ Config) (step.Result, error) {
 		return step.Result{}, err
 	}
 	s.Network = vnet
-	s.RecordEvent(ctx, network.EventNormal, "Succeeded", msg)
+	s.RecordEvent(ctx, network.EventNormal, v1alpha1.EventSucceeded, msg)
 	return step.Result{Message: msg}, nil
 }
 

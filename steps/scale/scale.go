@@ -1,8 +1,9 @@
 // Package scale sets the number of validator pods.
 //
-// The step never stops a pod whose validator is still staked or in the consensus set. To prevent double signing, it
-// does not start a pod whose key signed any of the last 20 commits, but waits until the key has not signed for that
-// many blocks. It fails if the key keeps signing although its pod is gone. On a halted chain it starts the validators'
+// The step never stops a pod whose validator is still staked, and waits until a block was committed without an unstaked
+// validator. To prevent double signing, it does not start a pod whose key has signed any of the last 20 commits, unless a
+// scale-down has removed that validator since. It waits until the key has not signed for that many blocks.
+// It fails if the key keeps signing although its pod is gone. On a halted chain it starts the validators'
 // pods immediately. The change carries the run's fencing token, a number that rises with each acquisition of the lock,
 // so it is rejected once a newer run has made a change.
 //
@@ -21,7 +22,7 @@ import (
 // Config holds the step's settings, which are read from environment variables.
 type Config struct {
 	step.Common
-	readiness.Patience
+	readiness.Timeouts
 	SilenceTimeout step.WaitLimit `split_words:"true" default:"30 blocks, at least 2m" desc:"how long to wait, before restarting a recently removed validator, for its old pod to terminate and its key to stop signing"`
 }
 
@@ -29,11 +30,5 @@ type Config struct {
 var Step = step.New("scale", "set the number of validator pods, if that is safe", run, step.RequiresLock("nothing is scaled"))
 
 func run(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
-	return membership.Scale(ctx, s, operations.Finishers, cfg.Patience, cfg.SilenceTimeout)
-}
-
-// Start starts the missing pods of the desired validators, with the same protection against double signing as the step.
-// It stops no pod. timeout limits the wait for a key to stop signing.
-func Start(ctx context.Context, s *step.Session, timeout step.WaitLimit) error {
-	return membership.StartPods(ctx, s, timeout)
+	return membership.Scale(ctx, s, operations.Finishers, cfg.Timeouts, cfg.SilenceTimeout)
 }

@@ -35,7 +35,7 @@ import (
 // Config holds the step's settings, which are read from environment variables.
 type Config struct {
 	step.Common
-	readiness.Patience
+	readiness.Timeouts
 	JoinTimeout   step.WaitLimit `split_words:"true" default:"20 blocks, at least 2m" desc:"how long to wait for a staked batch to join the consensus set and sign before the next batch"`
 	SettleTimeout step.WaitLimit `split_words:"true" default:"5 blocks, at least 30s" desc:"how long to wait for enough signing voting power before refusing to stake"`
 }
@@ -60,7 +60,7 @@ func stake(ctx context.Context, s *step.Session, cfg Config) (step.Result, error
 	}
 	stakedCount, txCount := 0, 0
 	join := staking.BatchAction{
-		EventReason: "Staked", EventVerb: "staked", RecordReceipt: staking.RecordJoin,
+		EventReason: v1alpha1.EventStaked, EventVerb: "staked", RecordReceipt: staking.RecordJoin,
 		Send: func(ctx context.Context, sender *staking.Sender, validator census.Validator, validatorKeys keys.Validator) (chain.Receipt, error) {
 			return sendStakeOrUnjail(ctx, s, sender, validator, validatorKeys, q.displaceable)
 		},
@@ -75,7 +75,7 @@ func stake(ctx context.Context, s *step.Session, cfg Config) (step.Result, error
 			batchTxCount, err = q.sendBatch(ctx, s, batch, join)
 			stakedCount, txCount = stakedCount+len(batch), txCount+batchTxCount
 		case len(q.starting) > 0:
-			err = q.waitForSync(ctx, s, cfg.Patience)
+			err = q.waitForSync(ctx, s, cfg.Timeouts)
 		default:
 			return summarize(stakedCount, txCount), q.errorsOfSkipped()
 		}

@@ -20,7 +20,7 @@ import (
 // Config holds the step's settings, which are read from environment variables.
 type Config struct {
 	step.Common
-	Limits
+	unjail.Limits
 }
 
 // Step is the unjail command.
@@ -28,12 +28,4 @@ var Step = step.New("unjail", "unjail a validator whose node is synced, and veri
 
 func run(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
 	return unjail.Run(ctx, s, cfg.Limits)
-}
-
-// Limits are the timeouts for the waits before and after the unjail transaction.
-type Limits = unjail.Limits
-
-// Validator unjails a validator if it is jailed, and waits until it signs. It returns a summary.
-func Validator(ctx context.Context, s *step.Session, ordinal int, limits Limits) (message string, err error) {
-	return unjail.Validator(ctx, s, ordinal, limits)
 }

@@ -64,7 +64,7 @@ func unstake(ctx context.Context, s *step.Session, cfg Config) (step.Result, err
 		return pickBatch(s.Network, observed, s.DesiredValidators, withdrawalHeights)
 	}
 	leave := staking.BatchAction{
-		EventReason: "Unstaked", EventVerb: "unstaked",
+		EventReason: v1alpha1.EventUnstaked, EventVerb: "unstaked",
 		Send: func(ctx context.Context, sender *staking.Sender, _ census.Validator, validatorKeys keys.Validator) (chain.Receipt, error) {
 			return sender.Transact(ctx, validatorKeys, v1alpha1.TxUnstake, func(origin chain.Origin) (chain.Receipt, error) {
 				return s.Adapter.Unstake(ctx, chain.OperatorRequest{Keys: validatorKeys, Origin: origin})

@@ -37,9 +37,6 @@ func reportOf(observed *census.Census) Report {
 	return report
 }
 
-// Write writes the Report for a snapshot of the network as a table.
-func Write(w io.Writer, observed *census.Census) error { return reportOf(observed).Write(w) }
-
 // Write writes the report as a table.
 func (r Report) Write(w io.Writer) error {
 	table := tabwriter.NewWriter(w, 2, 4, 2, ' ', 0)

@@ -20,6 +20,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
@@ -55,7 +57,7 @@ func verify(ctx context.Context, s *step.Session, cfg Config) (step.Result, erro
 		return step.Result{}, fault.WithSubject(s.AddRemoteSignerAdvice(err, state.unverified), fault.Subject{Validators: s.Layout.Names(state.unverified)})
 	}
 	observed, notSigning := state.lastObserved, state.toleratedNonSigners
-	if err := Write(s.Out, observed); err != nil {
+	if err := reportOf(observed).Write(s.Out); err != nil {
 		return step.Result{}, err
 	}
 	if s.LockHold == nil { // a user runs the step without the lock; kubectl rollcall verify -o json reads this log entry
@@ -74,7 +76,7 @@ func verify(ctx context.Context, s *step.Session, cfg Config) (step.Result, erro
 		msg += "; not signing: " + strings.Join(notSigning, ", ")
 	}
 	if s.LockHold != nil {
-		s.RecordEvent(ctx, network.EventNormal, "Verified", msg)
+		s.RecordEvent(ctx, network.EventNormal, v1alpha1.EventVerified, msg)
 	}
 	return step.Result{Message: msg}, nil
 }

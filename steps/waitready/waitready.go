@@ -25,22 +25,12 @@ import (
 // Config holds the step's settings, which are read from environment variables.
 type Config struct {
 	step.Common
-	Patience
+	readiness.Timeouts
 }
-
-// Patience holds the timeouts and the poll interval of the waits for pods and their chain nodes.
-type Patience = readiness.Timeouts
 
 // Step is the wait-ready command.
 var Step = step.New("wait-ready", "wait until new validators are synced and removed pods are gone", run, step.RequiresLock("nothing to wait for"))
 
 func run(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
-	return membership.AwaitScale(ctx, s, cfg.Patience)
-}
-
-// Await waits until the desired validators' pods are ready and their nodes are synced. joining lists the ordinals of
-// the validators that are about to be staked; only one of them must be ready. Await returns the joining validators that
-// are not ready yet.
-func Await(ctx context.Context, s *step.Session, timeouts Patience, joining []int) (notReady []int, err error) {
-	return membership.Await(ctx, s, timeouts, joining)
+	return membership.AwaitScale(ctx, s, cfg.Timeouts)
 }

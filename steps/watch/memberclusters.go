@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/delay"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -30,7 +31,7 @@ func (w *watcher) readInitialNetwork(ctx context.Context) (*v1alpha1.ValidatorNe
 			return n, err
 		}
 		w.session.Log.Warn("waiting: for the member clusters", "for", "a majority", "error", err)
-		if !sleep(ctx, maxErrorBackoff) {
+		if !delay.Sleep(ctx, maxErrorBackoff) {
 			return nil, err
 		}
 	}
@@ -76,7 +77,7 @@ func (p clusterPollResult) relevantFields() any {
 // It makes no request for a network in one cluster.
 func (w *watcher) pollMemberClusters(ctx context.Context, poll func(context.Context) clusterPollResult) {
 	var previous clusterPollResult
-	for running := true; running; running = sleep(ctx, clusterPollInterval) {
+	for running := true; running; running = delay.Sleep(ctx, clusterPollInterval) {
 		if n := w.network.Load(); n == nil || n.Spec.Clusters == nil {
 			continue
 		}

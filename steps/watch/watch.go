@@ -32,6 +32,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/board"
+	"github.com/rollcall-dev/rollcall/internal/delay"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/plan/drift"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -100,7 +101,7 @@ func (w *watcher) awaitNetwork(ctx context.Context) error {
 			w.metrics.waitingForNetwork.Set(1)
 			w.session.Log.Info("waiting: for a network", "for", "a ValidatorNetwork in namespace "+w.session.Clients.Namespace)
 		}
-		if !sleep(ctx, networkPollInterval) {
+		if !delay.Sleep(ctx, networkPollInterval) {
 			return nil
 		}
 	}
@@ -243,7 +244,7 @@ func (w *watcher) reconcileLoop(ctx context.Context) {
 		}
 		// Debounce only if the periodic reconciliation is not due yet, so that an event does not delay it. Compare the
 		// times to find that out, because select chooses at random if the event and the timer are both ready.
-		if time.Now().Before(due) && !sleep(ctx, w.config.Debounce) {
+		if time.Now().Before(due) && !delay.Sleep(ctx, w.config.Debounce) {
 			return
 		}
 		select { // coalesce the events that arrived during the debounce
@@ -254,19 +255,9 @@ func (w *watcher) reconcileLoop(ctx context.Context) {
 		due = time.Now().Add(w.logAndSchedule(ctx, r))
 		// A failed repair normally stores a backoff in the status, which delays the next attempt. But if an outage of
 		// the API server made the repair fail, that write may have failed too. So wait here after a transient failure.
-		if fault.HasCode(r.Failure, fault.Transient) && !sleep(ctx, minErrorBackoff) {
+		if fault.HasCode(r.Failure, fault.Transient) && !delay.Sleep(ctx, minErrorBackoff) {
 			return
 		}
-	}
-}
-
-// sleep waits for d. It returns false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
 	}
 }
 

@@ -82,7 +82,7 @@ func ordinaryCommands(t *testing.T, u *tutorial) {
 		u.awaitHealthy(t)
 	})
 
-	u.shell(t, fault.OK, "kubectl rollcall doctor")
+	u.shell(t, fault.OK, "kubectl wait vnet/my-chain --for=condition=Drifted=False --timeout=3m; kubectl rollcall doctor")
 	blocks, err := u.chain().Blocks(t.Context(), from, u.height(t))
 	require.NoError(t, err)
 	ofRoll, ofAll := longestPause(blocks[:rolled-from]), longestPause(blocks)

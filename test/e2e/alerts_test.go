@@ -20,6 +20,7 @@ func livePromtool(t *testing.T, file string) {
 
 func alertRules(t *testing.T, _ struct{}) {
 	livePromtool(t, "testdata/alerts_test.yaml")
+	require.NotContains(t, readFile(t, "../../manifests/components/monitoring/alerts.yaml"), "__name__", "Google's managed Prometheus rejects a pattern on it")
 }
 
 // liveScrape is the value of each series of Rollcall on the watcher's /metrics.

@@ -252,40 +252,40 @@ func (d *demo) malformedKey(t *testing.T) {
 // right is a permission of the steps' Role.
 type right struct{ verb, group, resource, name string }
 
-// missingRights takes one right after another from the steps' role.
+// missingRights takes one right after another from the steps' Roles.
 func (d *demo) missingRights(t *testing.T, rights ...right) {
-	roles := d.kube.RbacV1().Roles(namespace)
-	good, err := roles.Get(request(t), "rollcall", metav1.GetOptions{})
-	require.NoError(t, err)
-	put := func(t *testing.T, rules []rbacv1.PolicyRule) {
-		r, err := roles.Get(request(t), "rollcall", metav1.GetOptions{})
-		require.NoError(t, err)
-		r.Rules = rules
-		_, err = roles.Update(request(t), r, metav1.UpdateOptions{})
-		require.NoError(t, err)
-	}
 	for _, c := range rights {
 		t.Run("rights", func(t *testing.T) {
-			t.Cleanup(func() {
-				put(t, good.Rules)
-				d.allowed(t, c.verb, c.group, c.resource, c.name, true)
-			})
-			var rules []rbacv1.PolicyRule
-			for _, r := range good.DeepCopy().Rules {
-				if r.APIGroups[0] == c.group && r.Resources[0] == c.resource {
-					r.Verbs = slices.DeleteFunc(r.Verbs, func(v string) bool { return v == c.verb })
-					if len(r.Verbs) == 0 {
-						continue
-					}
-				}
-				rules = append(rules, r)
-			}
-			put(t, rules)
+			t.Cleanup(func() { d.allowed(t, c.verb, c.group, c.resource, c.name, true) })
+			d.revoke(t, "rollcall", c)
+			d.revoke(t, "rollcall-network-"+networkName, c)
 			d.allowed(t, c.verb, c.group, c.resource, c.name, false)
 			d.refused(t, c.verb+" "+c.resource, []asked{{name: fmt.Sprintf("no right to %s %s", c.verb, c.resource), validators: fmt.Sprint(base + 1), code: 2,
 				says: []string{fmt.Sprintf(`grant this service account permission to %s %s\S* in namespace rollcall-demo`, c.verb, c.resource)}}})
 		})
 	}
+}
+
+// revoke removes a right from a Role until the test ends.
+func (d *demo) revoke(t *testing.T, name string, c right) {
+	t.Helper()
+	roles := d.kube.RbacV1().Roles(namespace)
+	good, err := roles.Get(request(t), name, metav1.GetOptions{})
+	require.NoError(t, err)
+	good.ResourceVersion = ""
+	t.Cleanup(func() {
+		_, err := roles.Update(request(t), good, metav1.UpdateOptions{})
+		require.NoError(t, err)
+	})
+	reduced := good.DeepCopy()
+	for i, r := range reduced.Rules {
+		if r.APIGroups[0] == c.group && r.Resources[0] == c.resource {
+			reduced.Rules[i].Verbs = slices.DeleteFunc(r.Verbs, func(v string) bool { return v == c.verb })
+		}
+	}
+	reduced.Rules = slices.DeleteFunc(reduced.Rules, func(r rbacv1.PolicyRule) bool { return len(r.Verbs) == 0 })
+	_, err = roles.Update(request(t), reduced, metav1.UpdateOptions{})
+	require.NoError(t, err)
 }
 
 // allowed waits until the API server knows of a changed right.

@@ -212,7 +212,7 @@ func scaleDownSafely(t *testing.T, d *demo, readme *session) string {
 }
 
 // requireOrder checks the story that the events of a scale-down tell: unstaked,
-// then proven out of consensus, then scaled.
+// then scaled, then proven to stay out of consensus.
 func requireOrder(t *testing.T, d *demo, run string) {
 	t.Helper()
 	at := map[string]time.Time{}
@@ -226,6 +226,6 @@ func requireOrder(t *testing.T, d *demo, run string) {
 		}
 		require.False(t, at[reason].IsZero(), "no event %s of %s", reason, run)
 	}
-	require.True(t, at["Unstaked"].Before(at["Verified"]), "%v", at)
-	require.True(t, at["Verified"].Before(at["Scaled"]), "%v", at)
+	require.True(t, at["Unstaked"].Before(at["Scaled"]), "%v", at)
+	require.True(t, at["Scaled"].Before(at["Verified"]), "%v", at)
 }

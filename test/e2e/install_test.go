@@ -28,8 +28,9 @@ func installRelease(t *testing.T, d *demo) {
 		digest := regexp.MustCompile(`sha256:[0-9a-f]{64}`).FindString(out)
 		d.ok(t, "go", "run", "./tools/dist", "-image", image, "-digest", digest, "-namespace", ns, "-output", dir)
 		d.ok(t, "bin/cluster", "--name", clusterName(), "load", at("image.tar"))
+		d.ok(t, "kubectl", "create", "namespace", ns)
 		for range 2 {
-			d.ok(t, "kubectl", "apply", "-f", at("install.yaml"), "-f", at("install-argo.yaml"))
+			d.ok(t, "kubectl", "apply", "-f", at("install-namespaced.yaml"), "-f", at("install-argo.yaml"))
 		}
 		return digest
 	})

@@ -45,8 +45,8 @@ var previousBuild = scenario.Build{Name: "release " + previousCommit, Run: func(
 		touch complete`, previousCommit, dir, previousImage, previousNodeImage))
 }}
 
-// The previous release creates and scales a network. Its plugin and its manifests then run this tree's image.
-// Last, the installation is upgraded as in docs/guides/upgrade-rollcall.md.
+// The previous release creates and scales a network. The installation is then upgraded
+// as in docs/guides/upgrade-rollcall.md.
 func continuePreviousRelease(t *testing.T, n *network) {
 	dir, err := previousDir()
 	require.NoError(t, err)
@@ -78,15 +78,13 @@ func continuePreviousRelease(t *testing.T, n *network) {
 		require.Equal(t, sent, n.transactions(t))
 	}
 
-	applyCRDs(thisRelease)
-	install(rollcallRelease{n.installed.plugin, rollcallImage, previousNodeImage})
-	pods := n.podUIDs(t)
-	n.rollcall(t, "roll", validator(4))
-	n.requireOnlyRestarted(t, pods, 4)
-	require.Equal(t, rollcallImage, imageOfStep(t, n), "the image of the roll")
+	n.installed = thisRelease
+	require.Contains(t, n.outputOf(t, fault.Config, "roll"), "upgrade-rollcall.md", "a run against the previous templates")
 
+	applyCRDs(thisRelease)
 	install(thisRelease) // the API server rejects a changed claim template
 	n.rollcall(t, "rbac", "--apply")
+	require.NotEmpty(t, n.resource(t).Status.Workloads, "the workloads that the guard protects")
 	n.rollcall(t, "restore", backup, "--dry-run")
 	n.rollcall(t, "roll")
 	n.reconcile(t)
@@ -101,10 +99,4 @@ func continuePreviousRelease(t *testing.T, n *network) {
 	require.NotContains(t, n.requireSigners(t, 4), leaving)
 	require.Equal(t, sent+1, n.transactions(t))
 	require.Equal(t, v1alpha1.OperationSucceeded, n.resource(t).Status.LastOperation.Phase)
-}
-
-// imageOfStep returns the image of the step "run" in the newest workflow.
-func imageOfStep(t *testing.T, n *network) string {
-	t.Helper()
-	return n.kubectl(t, "get", "pod", n.lastAttempt(t).Name, "-o", `jsonpath={.spec.containers[?(@.name=="run")].image}`)
 }

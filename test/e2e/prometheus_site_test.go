@@ -126,6 +126,7 @@ func fasterRules(t *testing.T) string {
 	rules, err := os.ReadFile(monitoringDir + "alerts.yaml")
 	require.NoError(t, err)
 	duration := regexp.MustCompile(`(for: |\[)(\d+[mh])\b`)
+	rules = regexp.MustCompile(`(?m)^ +interval: .*\n`).ReplaceAll(rules, nil) // the test's evaluation_interval applies
 	return duration.ReplaceAllStringFunc(string(rules), func(text string) string {
 		match := duration.FindStringSubmatch(text)
 		d, err := time.ParseDuration(match[2])

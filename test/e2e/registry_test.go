@@ -175,5 +175,5 @@ func copyAsTheReleaseDoes(t *testing.T, user registryUserShell, r *registry) {
 	command := regexp.MustCompile(`skopeo copy (.*\\\n)*.*`).FindString(readFile(t, checkout+"/.github/workflows/release.yaml"))
 	digest := user.run(t, "ln -s . dist; RUNNER_TEMP=$HOME VERSION=v1.2.3 IMAGE="+r.address+"/release suffix=\n"+command+" >&2\ncat $HOME/digest")
 	require.Regexp(t, "^sha256:[0-9a-f]{64}$", digest)
-	require.Contains(t, readFile(t, filepath.Join(user.dir, "install.yaml")), "rollcall@"+digest)
+	require.Contains(t, readFile(t, filepath.Join(user.dir, "install-namespaced.yaml")), "rollcall@"+digest)
 }

@@ -4,7 +4,6 @@ package integration
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
@@ -36,25 +35,6 @@ func (w *world) createNode(t *testing.T, name string) {
 			Resources:   corev1.VolumeResourceRequirements{Requests: corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")}},
 		}}}
 	}, withHome)
-}
-
-// readSecrets lets Rollcall read the keys of validators with names, and restart them, as
-// docs/guides/layouts.md says.
-func (w *world) readSecrets(t *testing.T, names []string) {
-	t.Helper()
-	var secrets, pods []string
-	for _, name := range names {
-		secrets, pods = append(secrets, name+"-keys"), append(pods, name+"-node-0")
-	}
-	allow := func(resource, verb string, names []string) map[string]any {
-		return map[string]any{"op": "add", "path": "/rules/-", "value": map[string]any{
-			"apiGroups": []string{""}, "resources": []string{resource}, "verbs": []string{verb}, "resourceNames": names,
-		}}
-	}
-	rule, err := json.Marshal([]any{allow("secrets", "get", secrets), allow("pods", "delete", pods)})
-	require.NoError(t, err)
-	_, err = w.Admin().RbacV1().Roles(w.NS).Patch(t.Context(), "rollcall", types.JSONPatchType, rule, metav1.PatchOptions{})
-	require.NoError(t, err)
 }
 
 // smallestSet is the smallest number of members that the consensus set had.

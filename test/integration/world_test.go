@@ -15,6 +15,13 @@ import (
 	"testing"
 	"time"
 
+	rbacv1 "k8s.io/api/rbac/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+
+	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/rbac"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+
 	"github.com/cosmos/go-bip39"
 	"github.com/stretchr/testify/require"
 	appsv1 "k8s.io/api/apps/v1"
@@ -117,8 +124,8 @@ func newWorld(t *testing.T, s setup) *world {
 		s.network(spec)
 	}
 	w.CreateNetwork(t, "demo", spec)
+	w.grantNetwork(t)
 	if s.names != nil {
-		w.readSecrets(t, s.names)
 		for _, name := range s.names[:s.replicas] {
 			w.createNode(t, name)
 		}
@@ -161,6 +168,18 @@ func (w *world) grant(t *testing.T, folder string) {
 		}
 		w.Create(t, o)
 	}
+}
+
+// grantNetwork applies the network's Role, without the creation of pods: this API server has no kubelet that could pull an image.
+func (w *world) grantNetwork(t *testing.T) {
+	t.Helper()
+	stored, err := w.networks().Get(t.Context(), "demo", metav1.GetOptions{})
+	require.NoError(t, err)
+	vnet := &v1alpha1.ValidatorNetwork{}
+	require.NoError(t, runtime.DefaultUnstructuredConverter.FromUnstructured(stored.Object, vnet))
+	grant := rbac.NetworkGrant(vnet, roster.LayoutOf(vnet))
+	grant.Role.Rules = slices.DeleteFunc(grant.Role.Rules, func(r rbacv1.PolicyRule) bool { return slices.Contains(r.Verbs, "create") })
+	require.NoError(t, grant.Apply(t.Context(), &kube.Clients{Kube: w.Admin(), Namespace: w.NS}, false))
 }
 
 // login returns a kubeconfig of a service account.

@@ -82,7 +82,7 @@ func cases() []testCase {
 			tests: selection{packages: product, tags: "chain"}},
 		{name: "sim-all", tier: extended, script: "test/sim/run.sh"},
 		{name: "sim-controls", tier: extended, script: "test/sim/run.sh controls"},
-		{name: "mutants-irreversible", tier: extended, script: "ONLY= go run ./tools/mutants -irreversible"},
+		{name: "mutants-irreversible", tier: extended, script: "ONLY= go run ./tools/mutants"},
 		{name: "lock-full", tier: extended, setup: []string{controlPlane, "export LOCK_OPS=10000"}, flags: "-timeout 120m",
 			tests: selection{packages: []string{"./test/lock"}, tags: "integration", run: "AreLinearizable$"}},
 		{name: "chains", tier: extended, script: "test/chains.sh",
@@ -115,7 +115,6 @@ func cases() []testCase {
 		// Searches report findings, and gate nothing.
 		{name: "sim-search", tier: search, script: "test/sim/run.sh search"},
 		{name: "fuzz", tier: search, script: "test/fuzz.sh ${FUZZTIME:-20s}"},
-		{name: "mutants-sample", tier: search, script: "go run ./tools/mutants -seed $SAMPLE"},
 		scenarios("soak", search, "LEVEL=search SEED=$SAMPLE", "^soak$"),
 		scenarios("soak-nodes", search, "LEVEL=search SEED=$SAMPLE", "^soak-nodes$"),
 		scenarios("crash-sample", search, "LEVEL=search SEED=$SAMPLE", "^crash-sample$"),

@@ -21,9 +21,8 @@ var realRepository = func() fs.FS {
 
 // notTests are the build tags of functions that have the form of a test, with the command that runs them.
 var notTests = map[string]string{
-	"bench":   "make bench measures",
-	"mutants": "make test-mutants replays single histories of the simulator",
-	"record":  "go test -tags record renews testdata",
+	"bench":  "make bench measures",
+	"record": "go test -tags record renews testdata",
 }
 
 func realJobs(t *testing.T) []job {

@@ -47,8 +47,16 @@ func effectWith(t *testing.T, r Result, text string) (effect int) {
 	return effect
 }
 
-// A run that is killed under the released CRDs leaves a status with only the fields of that release.
-// Reconcile must reach the result of an uninterrupted run, whether or not the user has upgraded the CRDs.
+func TestARunStopsAtOutdatedCRDs(t *testing.T) {
+	addReleaseActions(t)
+	r := play(t, scenario(history.Setup{}, action{Kind: installReleasedCRDs}, on(history.RollTemplate, 2), action{Kind: installCurrentCRDs}), false)
+	trace := strings.Join(r.Trace, "\n")
+	require.ErrorContains(t, r.LastErr, "update the CRDs", trace)
+	require.NotContains(t, trace, "delete pods/")
+}
+
+// The released CRDs prune the status of a killed run to the fields that this release has stored. Reconcile must still reach
+// the result of an uninterrupted run.
 func TestOperationsOfRelease149a465AreFinished(t *testing.T) {
 	addReleaseActions(t)
 	const deletion = "delete pods/"
@@ -71,21 +79,19 @@ func TestOperationsOfRelease149a465AreFinished(t *testing.T) {
 		for _, each := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s/each=%t", name, each), func(t *testing.T) {
 				setup, released, command := history.Setup{Each: each, Resyncs: true}, action{Kind: installReleasedCRDs}, on(c.kind, 2)
-				whole := play(t, scenario(setup, released, command), false)
+				whole := play(t, scenario(setup, command), false)
 				require.Nil(t, whole.Violation)
 				require.Equal(t, c.kind == history.RollCrashing, whole.LastErr != nil, "%v", whole.LastErr)
 				killed := command.interrupted(c.how, effectWith(t, whole, c.effect))
-				for _, crds := range []history.Kind{installReleasedCRDs, installCurrentCRDs} {
-					r := play(t, scenario(setup, append([]action{released, killed, {Kind: crds, Delay: time.Second}}, c.then...)...), false)
-					trace := strings.Join(r.Trace, "\n")
-					require.Nil(t, r.Violation, trace)
-					require.ErrorIs(t, r.LastErr, errKilled, trace)
-					require.Empty(t, r.Outcome.Exemptions, trace)
-					require.Equal(t, whole.Outcome.Nodes, r.Outcome.Nodes, trace)
-					require.Equal(t, whole.Outcome.Final, r.Outcome.Final, trace)
-					// A resync that has not stopped its node is withdrawn.
-					require.Equal(t, c.kind == history.Resync && c.how == history.KillAfter, strings.Contains(trace, "event Resynced"), trace)
-				}
+				r := play(t, scenario(setup, append([]action{killed, released, {Kind: installCurrentCRDs, Delay: time.Second}}, c.then...)...), false)
+				trace := strings.Join(r.Trace, "\n")
+				require.Nil(t, r.Violation, trace)
+				require.ErrorIs(t, r.LastErr, errKilled, trace)
+				require.Empty(t, r.Outcome.Exemptions, trace)
+				require.Equal(t, whole.Outcome.Nodes, r.Outcome.Nodes, trace)
+				require.Equal(t, whole.Outcome.Final, r.Outcome.Final, trace)
+				// A resync that has not stopped its node is withdrawn.
+				require.Equal(t, c.kind == history.Resync && c.how == history.KillAfter, strings.Contains(trace, "event Resynced"), trace)
 			})
 		}
 	}

@@ -2,10 +2,6 @@ package main
 
 import (
 	"strings"
-
-	"sigs.k8s.io/yaml"
-
-	"github.com/rollcall-dev/rollcall/internal/rbac"
 )
 
 // component is a directory below manifests that becomes a template of the chart.
@@ -50,31 +46,4 @@ func (c component) condition(group string) string {
 		return "and " + strings.Join(all, " ")
 	}
 	return strings.Join(all, "")
-}
-
-// sharedRules returns the rules of the chart's Role rollcall, as YAML.
-func sharedRules() (string, error) {
-	rules, err := rbac.SharedRules()
-	if err != nil {
-		return "", err
-	}
-	text, err := yaml.Marshal(rules)
-	return strings.TrimSpace(string(text)), err
-}
-
-// networkRoles returns the kustomization of the component network-roles.
-func networkRoles() (string, error) {
-	rules, err := sharedRules()
-	const margin = "\n        "
-	return "# " + generated + `
-# Removes the default names and the permission to patch every StatefulSet from the Role rollcall. Each network
-# then needs its own Role: kubectl rollcall rbac --apply
-apiVersion: kustomize.config.k8s.io/v1alpha1
-kind: Component
-patches:
-  - target: {kind: Role, name: rollcall}
-    patch: |
-      - op: replace
-        path: /rules
-        value:` + margin + strings.ReplaceAll(rules, "\n", margin) + "\n", err
 }

@@ -86,7 +86,7 @@ func TestTheChartRendersWhatKustomizeBuilds(t *testing.T) {
 	}
 	built := func(more ...string) map[string]string {
 		objects, err := kustomize.Build(manifests, types.Kustomization{
-			Namespace: "net", Resources: []string{"base"}, Components: slices.Concat(dirs, []string{"components/network-roles"}, more),
+			Namespace: "net", Resources: []string{"base"}, Components: slices.Concat(dirs, more),
 			Images: []types.Image{{Name: "rollcall", NewName: "ghcr.io/rollcall-dev/rollcall", NewTag: "dev"}},
 		})
 		require.NoError(t, err)

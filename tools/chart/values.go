@@ -18,9 +18,7 @@ func (c component) template(o *resource.Resource) (string, error) {
 		return "", err
 	}
 	d := &document{root: parsed.YNode()}
-	if err := d.withValues(o); err != nil {
-		return "", err
-	}
+	d.withValues(o)
 	text, err := d.encode()
 	if condition := c.condition(o.GetGvk().Group); condition != "" {
 		return "{{- if " + condition + " }}\n---\n" + text + "{{- end }}\n", err
@@ -29,7 +27,7 @@ func (c component) template(o *resource.Resource) (string, error) {
 }
 
 // withValues replaces the fields that values.yaml configures.
-func (d *document) withValues(o *resource.Resource) error {
+func (d *document) withValues(o *resource.Resource) {
 	metadata, spec := child(d.root, "metadata"), child(d.root, "spec")
 	if o.GetGvk().Group != "admissionregistration.k8s.io" { // the only cluster-scoped objects
 		d.set(metadata, "namespace", ".Release.Namespace")
@@ -41,12 +39,6 @@ func (d *document) withValues(o *resource.Resource) error {
 		for _, subject := range items(d.root, "subjects") {
 			d.set(subject, "namespace", ".Release.Namespace")
 		}
-	case kind == "Role" && name == "rollcall":
-		rules, err := sharedRules()
-		if err != nil {
-			return err
-		}
-		d.replace(d.root, "rules", strings.Split("rules:\n"+rules, "\n")...)
 	case kind == "CronJob":
 		d.cronJob(name, spec)
 	case kind == "Deployment":
@@ -57,7 +49,6 @@ func (d *document) withValues(o *resource.Resource) error {
 	case o.GetGvk().Group == "monitoring.coreos.com":
 		d.add(child(metadata, "labels"), "{{- with .Values.prometheusOperator.labels }}{{ toYaml . | nindent INDENT }}{{ end }}")
 	}
-	return nil
 }
 
 func (d *document) cronJob(name string, spec *yaml.Node) {

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/devnet"
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/profile"
 	"github.com/rollcall-dev/rollcall/test/kubetest"
@@ -51,7 +52,7 @@ func TestAFileWhoseDeletionLosesDataWarnsInItsFirstLineAndIsNeverPruned(t *testi
 			dangerous = append(dangerous, name)
 		}
 	}
-	require.ElementsMatch(t, []string{"crds.yaml", "install.yaml", "new definitions", "new devnet --part network"}, dangerous)
+	require.ElementsMatch(t, []string{"crds.yaml", "new definitions", "new devnet --part network"}, dangerous)
 }
 
 // releasedCRDRevision is the revision of the CRDs in the latest release.
@@ -70,5 +71,7 @@ func TestTheRevisionOfTheCRDsIsAboveThatOfTheLatestRelease(t *testing.T) {
 	}
 	require.Len(t, revisions, 2)
 	require.Equal(t, revisions[0], revisions[1])
+	require.Equal(t, v1alpha1.CRDRevision, revisions[0])
+	require.Contains(t, string(file(t, "crds.yaml")), "maximum: "+strconv.Itoa(revisions[0])+"\n", "status.crdRevision")
 	require.Greater(t, revisions[0], releasedCRDRevision, "raise rollcall.dev/crd-revision in api/v1alpha1")
 }

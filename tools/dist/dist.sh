@@ -4,7 +4,6 @@
 #   rollcall-VERSION.tgz                      the Helm chart
 #   crds.yaml                                 the cluster-wide part: the CRDs, their guard and a ClusterRole
 #   install-namespaced.yaml                   base, backup, cronjob, watcher and user-roles
-#   install.yaml                              both, the namespace, and permissions for the default names
 #   install-argo.yaml                         the workflow templates, for a cluster with Argo Workflows
 #   rollcall-image.tar                        the image as an OCI archive, for linux/amd64 and linux/arm64;
 #                                             the chart and the manifests name it by its digest, the plugin by its tag

@@ -161,12 +161,14 @@ func TestTheRoleOfANetworkSurvivesAReinstallAndReachesNothingElse(t *testing.T) 
 	in.says(in.ns, `permissions +failed +ServiceAccount rollcall-watch lacks permission to .*update leases \(rollcall-watch\)`)
 }
 
-func TestANetworkWithTheDefaultNamesNeedsNoRoleOfItsOwn(t *testing.T) {
+func TestDoctorChecksTheUsersPermissions(t *testing.T) {
 	t.Parallel()
-	in := newInstallation(t, "install.yaml", "")
+	in := newInstallation(t, "install-namespaced.yaml", "")
 	in.statefulSet("validator", "", plainPod)
 	in.secret("validator-0-keys", newKeys(t))
 	in.secret("validator-1-keys", newKeys(t))
+	in.says(in.ns, `permissions +failed`)
+	in.fix("permissions")
 	in.says(in.ns, `(?m)^permissions +ok`, `next candidate +ok`)
 
 	in.saysTo([]string{"-n", in.ns, "--as=ann"}, `your permissions +info .*create jobs`)

@@ -89,7 +89,9 @@ func TestInstallationOnAnEmptyCluster(t *testing.T) {
 	for _, o := range operation.All {
 		cronJobs = append(cronJobs, string(o.Name))
 	}
+	c.ok(string(file(t, "crds.yaml")), "apply", "--server-side", "-f", "-")
 	for _, namespace := range []string{"rollcall", "my-chain"} {
+		c.ok("", "create", "namespace", namespace)
 		text := strings.ReplaceAll(string(install), "rollcall # namespace", namespace)
 		for range 2 {
 			c.ok(text, "apply", "-f", "-")

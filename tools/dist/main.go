@@ -10,7 +10,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 
 	"sigs.k8s.io/kustomize/api/types"
 
@@ -68,24 +67,6 @@ const namespacedHead = `# Rollcall in the existing namespace %[1]s. Apply crds.y
 # "kubectl delete -f" of this file removes Rollcall, and keeps the validators and their data.
 `
 
-const installHead = `# Never "kubectl delete -f" this file: that deletes the namespace, including the validators' keys
-# and volumes, and every ValidatorNetwork of the cluster. To uninstall, delete install-namespaced.yaml.
-# For a new installation, apply crds.yaml and install-namespaced.yaml instead of this file.
-#
-# Rollcall with its CRDs and the namespace %[1]s. To install into another namespace:
-#   sed 's/%[1]s # namespace/my-chain/' install.yaml | kubectl apply -f -
-apiVersion: v1
-kind: Namespace
-metadata:
-  name: %[1]s # namespace
-  labels:
-    app.kubernetes.io/part-of: rollcall
-  annotations:
-    argocd.argoproj.io/sync-options: Delete=false,Prune=false
-    kustomize.toolkit.fluxcd.io/prune: disabled
----
-`
-
 const argoHead = `# Rollcall's WorkflowTemplates, for a cluster with Argo Workflows. Install Rollcall first.
 # To install into another namespace:
 #   sed 's/%[1]s # namespace/my-chain/' install-argo.yaml | kubectl apply -f -
@@ -96,16 +77,15 @@ const argoHead = `# Rollcall's WorkflowTemplates, for a cluster with Argo Workfl
 func render(s source) (map[string][]byte, error) {
 	components := []string{"components/backup", "components/cronjob", "components/watcher", "components/user-roles"}
 	crds, _, crdsErr := build(s, []string{"crds"}, nil)
-	install, argo, installErr := build(s, []string{"crds", "base"}, components)
-	namespaced, _, namespacedErr := build(s, []string{"base"}, slices.Concat(components, []string{"components/network-roles"}))
+	namespaced, argo, namespacedErr := build(s, []string{"base"}, components)
 	named := regexp.MustCompile(`(?m)^( *(?:- )?namespace: ` + regexp.QuoteMeta(s.namespace) + `)$`)
 	finish := func(head string, body []byte) []byte {
 		return append(fmt.Appendf(nil, head, s.namespace), named.ReplaceAll(body, []byte("$1 # namespace"))...)
 	}
 	return map[string][]byte{
 		"crds.yaml": append([]byte(crdsHead), crds...), "install-namespaced.yaml": finish(namespacedHead, namespaced),
-		"install.yaml": finish(installHead, install), "install-argo.yaml": finish(argoHead, argo),
-	}, errors.Join(crdsErr, installErr, namespacedErr)
+		"install-argo.yaml": finish(argoHead, argo),
+	}, errors.Join(crdsErr, namespacedErr)
 }
 
 // build returns the objects that every cluster accepts, and those that need Argo.

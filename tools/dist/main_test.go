@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"testing"
 
@@ -35,7 +36,7 @@ func file(t *testing.T, name string) []byte {
 
 func files(t *testing.T) (install, argo []byte) {
 	t.Helper()
-	return file(t, "install.yaml"), file(t, "install-argo.yaml")
+	return file(t, "install-namespaced.yaml"), file(t, "install-argo.yaml")
 }
 
 func objects(t *testing.T, raw []byte) (out []unstructured.Unstructured) {
@@ -52,8 +53,6 @@ func TestOnlyOneOfTheFilesNeedsArgo(t *testing.T) {
 	t.Parallel()
 	install, argo := files(t)
 	all := objects(t, install)
-	require.Equal(t, "Namespace", all[0].GetKind())
-	require.Equal(t, "CustomResourceDefinition", all[1].GetKind())
 	for _, o := range all {
 		require.NotEqual(t, "argoproj.io", o.GroupVersionKind().Group, o.GetName())
 	}
@@ -73,17 +72,9 @@ func TestOnlyOneOfTheFilesNeedsArgo(t *testing.T) {
 func TestOneReplacementChangesTheNamespace(t *testing.T) {
 	t.Parallel()
 	install, argo := files(t)
-	for _, raw := range [][]byte{install, argo, file(t, "install-namespaced.yaml")} {
+	for _, raw := range [][]byte{install, argo} {
 		require.Contains(t, string(raw), "sed 's/rollcall # namespace/my-chain/'")
 		for _, o := range objects(t, bytes.ReplaceAll(raw, []byte("rollcall # namespace"), []byte("my-chain"))) {
-			switch o.GetKind() {
-			case "CustomResourceDefinition", "ClusterRole", "ValidatingAdmissionPolicy", "ValidatingAdmissionPolicyBinding":
-				require.Empty(t, o.GetNamespace(), o.GetName())
-				continue
-			case "Namespace":
-				require.Equal(t, "my-chain", o.GetName())
-				continue
-			}
 			require.Equal(t, "my-chain", o.GetNamespace(), "%s %s", o.GetKind(), o.GetName())
 			subjects, _, err := unstructured.NestedSlice(o.Object, "subjects")
 			require.NoError(t, err)
@@ -100,7 +91,7 @@ func TestEveryObjectFitsIntoTheAnnotationOfKubectlApply(t *testing.T) {
 	t.Parallel()
 	const limit = 256 << 10
 	install, argo := files(t)
-	for _, o := range append(objects(t, install), objects(t, argo)...) {
+	for _, o := range slices.Concat(objects(t, file(t, "crds.yaml")), objects(t, install), objects(t, argo)) {
 		raw, err := o.MarshalJSON()
 		require.NoError(t, err)
 		require.Less(t, len(raw), limit/2, "%s %s", o.GetKind(), o.GetName())
@@ -112,27 +103,12 @@ func TestFilesAreWrittenBesideEachOther(t *testing.T) {
 	dir := t.TempDir()
 	require.NoError(t, write(source{manifests: filepath.Join("..", "..", "manifests"), image: "x", digest: digest, version: "v1.2.3", namespace: "net"}, dir))
 	require.FileExists(t, filepath.Join(dir, "rollcall-1.2.3.tgz"))
-	for _, name := range []string{"install.yaml", "install-namespaced.yaml", "install-argo.yaml"} {
+	for _, name := range []string{"install-namespaced.yaml", "install-argo.yaml"} {
 		raw, err := os.ReadFile(filepath.Join(dir, name))
 		require.NoError(t, err)
 		require.Contains(t, string(raw), "namespace: net # namespace\n")
 		require.NotContains(t, string(raw), "%!", "a broken format")
 	}
-}
-
-func TestDeletingTheNamespacedFileRemovesAllOfRollcallAndNoData(t *testing.T) {
-	t.Parallel()
-	var want, got []string
-	for _, o := range objects(t, file(t, "install.yaml")) {
-		if o.GetNamespace() != "" {
-			want = append(want, o.GetKind()+" "+o.GetName())
-		}
-	}
-	for _, o := range objects(t, file(t, "install-namespaced.yaml")) {
-		got = append(got, o.GetKind()+" "+o.GetName())
-	}
-	require.ElementsMatch(t, want, got)
-	require.NotContains(t, string(file(t, "install-namespaced.yaml")), "validator-0-keys")
 }
 
 func TestThePackagedChartHasTheVersionAndTheImageOfTheRelease(t *testing.T) {

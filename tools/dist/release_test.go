@@ -18,10 +18,10 @@ import (
 
 func TestReleaseNotesAreOneSectionOfTheChangelog(t *testing.T) {
 	t.Parallel()
-	notes, err := exec.CommandContext(t.Context(), "./notes.sh", "v0.2.0").Output()
+	notes, err := exec.CommandContext(t.Context(), "./notes.sh", "v1.0.0-rc.1").Output()
 	require.NoError(t, err)
-	require.Contains(t, string(notes), "the drain guard")
-	require.NotContains(t, string(notes), "The chain adapters", "a line of 0.1.0")
+	require.Contains(t, string(notes), "guarded drains")
+	require.NotContains(t, string(notes), "Semantic versioning", "the introduction")
 	require.NotRegexp(t, `(?m)^## `, string(notes))
 
 	message, err := exec.CommandContext(t.Context(), "./notes.sh", "v0.0.9").CombinedOutput()

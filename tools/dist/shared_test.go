@@ -17,6 +17,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/watch"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/test/kubetest"
 )
 
@@ -126,8 +127,7 @@ func TestSharedCRDsSurviveAnOlderChart(t *testing.T) {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, "crds", "network.yaml"), []byte(edit.Replace(string(text))), 0o600))
 		return dir
 	}
-	// Like that of 0.3.0, the older CRD has no revision and no field inFlight.
-	current, older := chartWithCRDs(strings.NewReplacer()), chartWithCRDs(strings.NewReplacer("rollcall.dev/crd-revision", "older", "inFlight:", "older:", "name: Wanted", "name: Older"))
+	current, older := chartWithCRDs(strings.NewReplacer()), chartWithCRDs(strings.NewReplacer(fmt.Sprintf(`crd-revision: "%d"`, v1alpha1.CRDRevision), `crd-revision: "1"`, "name: Wanted", "name: Older"))
 	install := func(name, chart string, flags ...string) (column string) {
 		out, _ := in.helm("helm4", append([]string{"install", name, chart}, flags...)...)
 		t.Log(out)

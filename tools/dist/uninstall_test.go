@@ -84,9 +84,7 @@ func TestEachDocumentedUninstallKeepsTheValidatorsData(t *testing.T) {
 		in.addData()
 		byFile := func() { in.ok(in.file("install-namespaced.yaml"), "delete", "--ignore-not-found", "-f", "-") }
 		in.requireOnlyRollcallRemoved(byFile)
-		in.apply(in.file("install.yaml"))
-		in.requireOnlyRollcallRemoved(byFile)
-		in.apply(in.file("install.yaml"))
+		in.apply(in.file("install-namespaced.yaml"))
 		in.requireOnlyRollcallRemoved(in.deleteByLabel)
 
 		in.serveArgo()

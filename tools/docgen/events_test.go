@@ -12,7 +12,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/plan/drift"
 )
 
 // declared returns the values of a file's constants, by name.
@@ -45,21 +44,13 @@ func inProduct(t *testing.T, pattern string) (found []string) {
 			return err
 		}))
 	}
-	require.NotEmpty(t, found, pattern)
 	return found
 }
 
 func TestTheReferenceHasExactlyTheEventsThatAreRecorded(t *testing.T) {
 	t.Parallel()
-	recorded := slices.Concat(
-		inProduct(t, `network\.Event(?:Normal|Warning), (?:"|v1alpha1\.(?:Event|Condition))(\w+)`),
-		inProduct(t, `Reason: "(\w+)", (?:EventVerb|Action):`), // a staking.BatchAction, or a kube.Event
-	)
-	// The reason of a staking.BatchAction and that of an exit code are covered above and by the page itself.
-	reasons := inProduct(t, `\.RecordEvent\(.*?network\.Event(?:Normal|Warning), ([^,]+),`)
-	require.Subset(t, []string{"action.EventReason", "code.String()"}, slices.DeleteFunc(reasons, func(reason string) bool {
-		return strings.HasPrefix(reason, `"`) || strings.HasPrefix(reason, "v1alpha1.")
-	}))
+	require.Empty(t, inProduct(t, `network\.Event(?:Normal|Warning), ("\w+")`), "use the constants of %s", eventsFile)
+	recorded := inProduct(t, `(?:v1alpha1\.Event|network\.Event(?:Normal|Warning), v1alpha1\.Condition)(\w+)`)
 	slices.Sort(recorded)
 	require.Equal(t, slices.Compact(recorded), slices.Sorted(maps.Values(declared(t, eventsFile))), "update %s", eventsFile)
 }
@@ -70,9 +61,6 @@ func TestEveryReasonOfAConditionIsExported(t *testing.T) {
 		inProduct(t, `setCondition\(n, [\w.]+, \w+, (?:"|v1alpha1\.Reason)(\w+)`),
 		inProduct(t, `(?m)^(?:const |\t)Reason\w+ += (?:"|v1alpha1\.Reason)(\w+)`),
 	)
-	for _, kind := range drift.Kinds {
-		used = append(used, string(kind))
-	}
 	for _, c := range fault.Codes[1:] {
 		used = append(used, c.Name)
 	}

@@ -32,6 +32,8 @@ func writeSteps(p *page, repo fs.FS) error {
 	p.paragraph("Each step is a command of the `rollcall` image (`command: [stake]`) and of the binary (`rollcall stake`). " +
 		"It takes no arguments, and reads environment variables. It writes JSON logs to standard error, tables to standard output, " +
 		"and one JSON object to the pod's termination message. See also the [exit codes](exit-codes.md).")
+	p.paragraph("Two steps run alone as a Job: `kubectl create job NAME --from=cronjob/verify` runs `verify-consensus`, and `--from=cronjob/reconcile` " +
+		"runs `reconcile`. The steps of an operation share the lock that `acquire-lock` has taken, so [run the whole operation](../guides/run-operations.md#as-a-job).")
 	var index [][]string
 	variables := make([][][]string, len(steps.All))
 	users := map[string]int{}

@@ -9,9 +9,6 @@
 //   - a console block that differs from the transcript that a test records (see output.go).
 //
 // With -write, it first fills the console blocks from their transcripts.
-//
-// Clusters still hold messages that earlier releases stored. A Go string literal that must match such a message is
-// exempt if its line, or the line above it, has the comment //doclint:stored.
 package main
 
 import (

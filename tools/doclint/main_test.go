@@ -33,8 +33,6 @@ func TestFindings(t *testing.T) {
 		"Go literals are checked, keys and comments are not": {"cmd/a.go",
 			"package a\n// Nobody reads this.\nvar a, b = \"machines\", \"x\\nnobody signs\"\ntype T struct{ A int `desc:\"the wish\"` }",
 			[]string{`3: "nobody"`, `4: "wish"`}},
-		"stored text is exempt for one line": {"internal/a.go",
-			"package a\n//doclint:stored\nvar a = \"at work\"\nvar b = \"at work\" //doclint:stored\nvar c = \"at work\"", []string{`5: "at work"`}},
 		"a step's package comment is checked": {"steps/a/a.go", "// Package a is at\n// work.\npackage a", []string{`1: "at work"`}},
 		"field descriptions are checked": {"api/v1/a.go", "package a\n// T is made anew.\ntype T struct {\n// The wish.\nA int\n}",
 			[]string{`2: "anew"`, `4: "wish"`}},

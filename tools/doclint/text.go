@@ -105,18 +105,6 @@ func keepGoText(name string, source, text []byte) error {
 			copy(text[start:], source[start:end])
 		}
 	}
-	stored := map[int]bool{}
-	for _, group := range file.Comments {
-		for _, comment := range group.List {
-			if strings.HasPrefix(comment.Text, "//doclint:stored") {
-				start, line := positions.Offset(comment.Pos()), positions.Line(comment.Pos())
-				if len(bytes.TrimSpace(source[positions.Offset(positions.LineStart(line)):start])) == 0 {
-					line++
-				}
-				stored[line] = true
-			}
-		}
-	}
 	api := strings.HasPrefix(name, "api/")
 	if api || stepPackage.MatchString(name) {
 		keepComment(file.Doc)
@@ -124,7 +112,7 @@ func keepGoText(name string, source, text []byte) error {
 	ast.Inspect(file, func(node ast.Node) bool {
 		switch node := node.(type) {
 		case *ast.BasicLit:
-			if node.Kind == token.STRING && !stored[positions.Line(node.Pos())] {
+			if node.Kind == token.STRING {
 				keepLiteral(source, text, positions.Offset(node.Pos()), positions.Offset(node.End()))
 			}
 		case *ast.GenDecl:

@@ -43,6 +43,18 @@ func (f sourceFile) hasEffect(statement ast.Stmt) bool {
 	return true
 }
 
+// effectFunction matches the names of the functions that store or remove something, such as the write of a journal.
+var effectFunction = regexp.MustCompile(`(?i)\.(write|save|record|commit|remove|rename|move|sync|delete|update|release)\w*$`)
+
+// isEffect reports whether a call changes stored data, and returns only an error.
+func (f sourceFile) isEffect(call *ast.CallExpr) bool {
+	name := f.callee(call)
+	if function, ok := call.Fun.(*ast.Ident); ok {
+		name = "." + function.Name
+	}
+	return effectFunction.MatchString(name) && types.Identical(f.info.TypeOf(call), types.Universe.Lookup("error").Type())
+}
+
 // plumbing reports whether a condition only tests err or ctx.Err() for nil, or a switch of internal/guardswitch.
 func (f sourceFile) plumbing(condition ast.Expr) bool {
 	switch e := ast.Unparen(condition).(type) {

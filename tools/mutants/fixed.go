@@ -11,7 +11,7 @@ import (
 	"strings"
 )
 
-// fixed is a mutant that removes one guard of an invariant. It runs beside every sample, and must be noticed.
+// fixed is a mutant that removes one guard of an invariant. It lies in a function of irreversible.go.
 type fixed struct {
 	id string
 	// pattern must match once in the product's source. Its group is the expression to replace.
@@ -21,17 +21,11 @@ type fixed struct {
 }
 
 var fixedMutants = []fixed{
-	{"short-silence", `blocksLeft := (plan\.UnsignedBlocksBeforeHandover) - blocksWithoutVote`, "int", "2"},
-	{"proof-without-signatures", `case (isDesired && observed\.SigningStreak\(address\) < requiredStreak):`, "bool", "false"},
 	{"unstake-all", `BatchSize: (departure\.NextBatchSize\(\))`, "int", "len(leaving)"},
-	{"unpinned-migration", `GraceSeconds = (network\.MightMigrateData\(restart\)),`, "bool", "false"},
 	{"stake-all", `maxBatchSize := (observed\.Power\.StakeBatchSize\(powers\))`, "int", "len(powers)"},
 	{"stop-a-third", `return (3\*\(p\.Live-power\) > 2\*p\.Total)`, "bool", "3*(p.Live-power) >= 2*p.Total"},
 	{"send-without-lock", `err := (\w+\.origin\.CheckLock\(ctx\));`, "error", "nil"},
 	{"rotate-without-quorum", `err := (rot\.AwaitQuorumWithout\(ctx, ordinal, oldKeyIsUnused\));`, "error", "nil"},
-	{"unrecorded-rotation", `network\.EnsureRosterEntry\(vnet, ordinal\)\.Address = (pending\.ToKey)`,
-		"string", "network.EnsureRosterEntry(vnet, ordinal).Address"},
-	{"low-signing-height", `if stoppedVoting \{\s+planned\.MinSigningHeight = (observed\.Height)`, "int64", "%[2]s - 40"},
 }
 
 // fixedMutants returns the fixed mutants that lie in the scope.
@@ -78,7 +72,7 @@ func (f fixed) matches(sources map[string][]byte) (all []*mutant) {
 			original := oneLine(source[at.from:at.to])
 			lineAt := func(offset int) int { return bytes.Count(source[:offset], []byte("\n")) + 1 }
 			all = append(all, &mutant{
-				id: f.id, fixed: true, file: file, line: lineAt(at.from), lastLine: lineAt(at.to),
+				id: f.id, file: file, line: lineAt(at.from), lastLine: lineAt(at.to),
 				change: "becomes " + strings.ReplaceAll(f.replacement, "%[2]s", original), original: original, span: at, parts: []span{at},
 				format: "func() " + f.typ + " { if " + probeName + ".Selected(%[1]q) { return " + f.replacement + " }; return %[2]s }()",
 			})

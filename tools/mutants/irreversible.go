@@ -36,8 +36,13 @@ var irreversible = map[string][]string{
 
 	// A write that needs a majority of the member clusters.
 	"internal/kube":          {"Majority"},
-	"internal/state/lock":    {"Hold.requireMajority", "Lock.requireQuorum", "Lock.acquireWithToken", "requirements.coversPreviousLists"},
 	"internal/state/network": {"Store.checkMajority", "Store.evaluateWriteResults", "mergedNetwork.isDurable", "mergedNetwork.hasUnreplicatedEdits"},
+
+	// The lock: its majority, its token, who may take it over, and how long its holder trusts it.
+	"internal/state/lock": {
+		"Hold.requireMajority", "Lock.requireQuorum", "Lock.acquireWithToken", "requirements.coversPreviousLists",
+		"Lock.nextToken", "Lock.evaluateClaim", "Lock.trustPeriod", "Hold.Check", "isHeldBy",
+	},
 }
 
 const everyFunction = "*"

@@ -22,9 +22,9 @@ const modulePath = "github.com/rollcall-dev/rollcall"
 
 // listedPackage is a package as go list describes it.
 type listedPackage struct {
-	ImportPath, Export                       string
-	GoFiles, TestGoFiles, XTestGoFiles, Deps []string
-	DepOnly                                  bool
+	ImportPath, Export string
+	GoFiles, Deps      []string
+	DepOnly            bool
 }
 
 // dirOf returns the directory of a package relative to the repository root; empty for another project's package.
@@ -36,11 +36,11 @@ func dirOf(importPath string) string {
 	return ""
 }
 
-// goList runs go list in a module's directory.
-func goList(ctx context.Context, module string, patterns []string, flags ...string) (packages []listedPackage, err error) {
-	const fields = "-json=ImportPath,Export,GoFiles,TestGoFiles,XTestGoFiles,Deps,DepOnly"
+// goList runs go list.
+func goList(ctx context.Context, patterns []string, flags ...string) (packages []listedPackage, err error) {
+	const fields = "-json=ImportPath,Export,GoFiles,Deps,DepOnly"
 	list := exec.CommandContext(ctx, "go", slices.Concat([]string{"list", fields}, flags, patterns)...)
-	list.Dir, list.Stderr = module, os.Stderr
+	list.Stderr = os.Stderr
 	out, err := list.Output()
 	if err != nil {
 		return nil, fmt.Errorf("go list: %w", err)
@@ -75,7 +75,7 @@ func (p *program) Import(path string) (*types.Package, error) {
 }
 
 func load(ctx context.Context, patterns []string) (*program, error) {
-	packages, err := goList(ctx, ".", patterns, "-deps") // each package follows its imports
+	packages, err := goList(ctx, patterns, "-deps") // each package follows its imports
 	if err != nil {
 		return nil, err
 	}
@@ -109,7 +109,7 @@ func foreignImporter(ctx context.Context, fset *token.FileSet, packages []listed
 			paths = append(paths, p.ImportPath)
 		}
 	}
-	compiled, err := goList(ctx, ".", paths, "-export")
+	compiled, err := goList(ctx, paths, "-export")
 	if err != nil {
 		return nil, err
 	}

@@ -1,11 +1,9 @@
 package main
 
 import (
-	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"path/filepath"
-	"slices"
 	"strings"
 )
 
@@ -16,9 +14,8 @@ func (s span) contains(other span) bool { return s.from <= other.from && other.t
 
 // mutant is one change of an expression or a statement.
 type mutant struct {
-	id    string
-	fixed bool   // false for the mutant of an operator
-	file  string // relative to the repository root
+	id   string
+	file string // relative to the repository root
 	// line and lastLine are those of the original, and function contains it, as in "Power.HasQuorum".
 	line, lastLine int
 	function       string
@@ -48,7 +45,7 @@ func oneLine(source []byte) string { return strings.Join(strings.Fields(string(s
 func digest(text string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(text))) }
 
 // identify gives mutants IDs that depend on neither their file nor their line, so that unrelated
-// edits and moves keep the sample. Equal mutants in functions of one name are counted in order.
+// edits and moves keep them. Equal mutants in functions of one name are counted in order.
 func identify(all []*mutant) {
 	seen := map[string]int{}
 	for _, m := range all {
@@ -57,14 +54,4 @@ func identify(all []*mutant) {
 		seen[key]++
 		m.id = digest(fmt.Sprint(key, "\n", seen[key]))[:8]
 	}
-}
-
-// sample returns the mutants whose IDs have the lowest hashes with the seed, in source order.
-func sample(all []*mutant, size int, seed string) []*mutant {
-	ranks := map[*mutant]string{}
-	for _, m := range all {
-		ranks[m] = digest(seed + m.id)
-	}
-	chosen := slices.SortedFunc(slices.Values(all), func(a, b *mutant) int { return cmp.Compare(ranks[a], ranks[b]) })[:size]
-	return slices.DeleteFunc(slices.Clone(all), func(m *mutant) bool { return !slices.Contains(chosen, m) })
 }

@@ -24,6 +24,7 @@ var (
 	connectives = map[token.Token]operator{token.LAND: {"And", "the last && becomes ||"}, token.LOR: {"Or", "the last || becomes &&"}}
 	extremes    = map[string]operator{"min": {"Min", "min becomes max"}, "max": {"Max", "max becomes min"}}
 	negation    = operator{"Negate", "is negated"}
+	deletion    = operator{"Skip", "is deleted"}
 	removal     = operator{"Never", "is never true"}
 )
 
@@ -82,6 +83,9 @@ func (m *mutator) visit(node ast.Node) bool {
 	case *ast.CallExpr:
 		if op, ok := extremes[m.builtin(n)]; ok && len(n.Args) == 2 {
 			m.add(n, op, "%s(%%q, %%s, %%s)", n.Args[0], n.Args[1])
+		}
+		if m.isEffect(n) {
+			m.add(n, deletion, "%s(%%q, func() error { return %%s })", n)
 		}
 	case *ast.AssignStmt:
 		if op, ok := updates[n.Tok]; ok && m.is(n.Lhs[0], types.IsNumeric) {

@@ -23,7 +23,7 @@ type recording struct {
 
 // record runs a suite without a mutant. Tests that fail run once more, because a busy host can make a test miss a deadline.
 func (s *suite) record(ctx context.Context, pattern string) (*recording, error) {
-	e, err := s.run(ctx, probe.Record, cmp.Or(pattern, patternOf(s.tests...)), recordingLimits)
+	e, err := s.run(ctx, probe.Record, pattern, recordingLimits)
 	if err != nil {
 		return nil, err
 	}
@@ -92,12 +92,12 @@ func within(test, outer string) bool {
 }
 
 // limits returns the limits of a process that runs these tests with a mutant.
-func (r *recording) limits(st *stage, tests ...string) limits {
+func (r *recording) limits(tests ...string) limits {
 	var took time.Duration
 	for name, d := range r.Took { // the time of a test omits its parallel subtests
 		if slices.ContainsFunc(tests, func(test string) bool { return within(name, test) }) {
 			took += d
 		}
 	}
-	return limits{cpu: st.busy + 3*took, real: st.patience + 5*took}
+	return limits{cpu: 3*time.Second + 3*took, real: time.Minute + 5*took}
 }

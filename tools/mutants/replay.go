@@ -8,6 +8,9 @@ import (
 	"strings"
 )
 
+// largestBatch limits the tests in one process. Batches grow, because the first test often suffices.
+const largestBatch = 32
+
 // replayer runs the tests of a recorded suite with mutants.
 type replayer struct {
 	suite     *suite
@@ -32,7 +35,7 @@ func (r replayer) order(tests []string) []string {
 
 // replay runs tests with a mutant until one notices it. noticedBy is empty if none does.
 func (r replayer) replay(ctx context.Context, m *mutant, tests []string) (noticedBy string, passed int, err error) {
-	for size := r.suite.stage.firstBatch; len(tests) > 0; size = min(2*size, r.suite.stage.largestBatch) {
+	for size := 1; len(tests) > 0; size = min(2*size, largestBatch) {
 		batch := tests[:min(size, len(tests))]
 		e, err := r.run(ctx, m.id, batch...)
 		if err != nil {
@@ -47,8 +50,8 @@ func (r replayer) replay(ctx context.Context, m *mutant, tests []string) (notice
 		if noticedBy, err := r.confirm(ctx, m, batch[suspect]); noticedBy != "" || err != nil {
 			return noticedBy, passed, err
 		}
-		// A subtest may be a stage that needs the earlier ones. The simulator's subtests are independent, and many.
-		if function, _, nested := strings.Cut(batch[suspect], "/"); nested && r.suite.stage != simulator {
+		// A subtest may be a stage that needs the earlier ones.
+		if function, _, nested := strings.Cut(batch[suspect], "/"); nested {
 			tests = append(slices.DeleteFunc(slices.Clone(tests), func(test string) bool { return within(test, function) }), function)
 			continue
 		}
@@ -66,7 +69,7 @@ func (r replayer) confirm(ctx context.Context, m *mutant, test string) (string, 
 		return "", err
 	}
 	e, err := r.run(ctx, m.id, test)
-	if err != nil || !e.failed || e.symptom() == hangs && control.cpu > r.recording.limits(r.suite.stage, test).cpu/2 {
+	if err != nil || !e.failed || e.symptom() == hangs && control.cpu > r.recording.limits(test).cpu/2 {
 		return "", err
 	}
 	return fmt.Sprintf("%s %s %s", r.suite, test, e.symptom()), nil
@@ -85,5 +88,5 @@ func (r replayer) control(ctx context.Context, test string) (execution, error) {
 }
 
 func (r replayer) run(ctx context.Context, selected string, tests ...string) (execution, error) {
-	return r.suite.run(ctx, selected, patternOf(tests...), r.recording.limits(r.suite.stage, tests...))
+	return r.suite.run(ctx, selected, patternOf(tests...), r.recording.limits(tests...))
 }

@@ -20,15 +20,10 @@ func (t *trial) count(matches func(*mutant) bool) (noticed, total int) {
 	return noticed, total
 }
 
-func sampled(m *mutant) bool { return !m.fixed }
-
 // kind names why a mutant has survived, which decides the test that is missing.
 func (r result) kind() string {
-	switch {
-	case r.Reaching == 0:
+	if r.Reaching == 0 {
 		return "no test reaches a case in which they differ"
-	case r.Passed < r.Reaching:
-		return "some tests in which they differ were left out"
 	}
 	return "all tests in which they differ pass"
 }
@@ -57,10 +52,6 @@ func (t *trial) summarize(w io.Writer, reasons []reason) {
 		}
 	}
 	t.printShares(w, "package", (*mutant).dir)
-	t.printShares(w, "change", func(m *mutant) string { return m.change })
-	fmt.Fprintln(w, "\nNoticed in total")
-	t.printShare(w, "fixed", func(m *mutant) bool { return m.fixed })
-	t.printShare(w, "others", sampled)
 	if explained := len(t.survivors()) - len(unexplained); explained > 0 {
 		fmt.Fprintf(w, "\nSurvivors with a reason in %s: %d\n", reasonsFile, explained)
 	}
@@ -70,7 +61,7 @@ func (t *trial) printShares(w io.Writer, title string, key func(*mutant) string)
 	fmt.Fprintf(w, "\nNoticed by %s\n", title)
 	_, names := grouped(t.mutants, key)
 	for _, name := range names {
-		t.printShare(w, name, func(m *mutant) bool { return sampled(m) && key(m) == name })
+		t.printShare(w, name, func(m *mutant) bool { return key(m) == name })
 	}
 }
 

@@ -1,7 +1,5 @@
 package main
 
-const defaultSize = 200
-
 // product are the patterns of the packages that are mutated, except for the exclusions.
 var product = []string{"./api/...", "./cmd/...", "./internal/...", "./steps/..."}
 
@@ -18,7 +16,6 @@ var exclusions = map[string]string{
 	"internal/redact":                 "edits the text of logs and reports",
 	"internal/remedy":                 "renders advice",
 	"internal/remedy/edit":            "renders advice",
-	"internal/spelling":               "suggests a name in a message",
 	"internal/state/lock/locktest":    "is a test helper",
 	"internal/version":                "identifies the build",
 	"steps/internal/steptest":         "is a test helper",

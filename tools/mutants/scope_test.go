@@ -39,16 +39,3 @@ func TestEveryMutantOfTheScopeHasValidTypes(t *testing.T) {
 		require.NoError(t, err)
 	}
 }
-
-func TestAMutantOfTheLockMeetsItsImportersAndAnAPIServer(t *testing.T) {
-	t.Chdir("../..")
-	suites, err := listSuites(t.Context(), []string{"unit", "integration"}, []string{"./steps/acquirelock", "./internal/state/lock", "./internal/chain/quorum"})
-	require.NoError(t, err)
-	var met []string
-	for _, s := range suites {
-		if s.links["internal/state/lock"] {
-			met = append(met, s.String())
-		}
-	}
-	require.Equal(t, []string{"internal/state/lock (unit)", "steps/acquirelock (unit)", "internal/state/lock (integration)"}, met)
-}

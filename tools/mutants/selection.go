@@ -4,21 +4,15 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"math/rand/v2"
 	"slices"
-	"strconv"
 	"strings"
 )
 
 // selection is the mutants of a run, and what the run demands of them.
 type selection struct {
 	mutants []*mutant
-	// isSample is true if only the fixed mutants must be noticed. The other survivors are findings.
-	isSample bool
 	// complete has the packages whose stored reasons must all be used.
 	complete []string
-	// resumeWith is what a repeated command needs to select the same mutants.
-	resumeWith string
 }
 
 // choose returns the selection that the options ask for.
@@ -27,18 +21,11 @@ func choose(ctx context.Context, p *program, o options) (selection, error) {
 	if err != nil {
 		return selection{}, err
 	}
-	candidates := p.mutants()
-	all := slices.Concat(guards, candidates)
+	all := slices.Concat(guards, p.mutants())
 	switch {
 	case o.only != "":
 		mutants, err := named(all, o.only)
 		return selection{mutants: mutants}, err
-	case o.irreversible:
-		list := maps.Clone(irreversible)
-		if o.packages != strings.Join(product, ",") {
-			maps.DeleteFunc(list, func(dir string, _ []string) bool { return !p.inScope(dir) })
-		}
-		return chooseListed(all, list)
 	case o.since != "":
 		lines, err := changedSince(ctx, o.since)
 		mutants := slices.DeleteFunc(all, func(m *mutant) bool { return !lines.touch(m) })
@@ -46,15 +33,12 @@ func choose(ctx context.Context, p *program, o options) (selection, error) {
 			progressf("%d mutants in the lines that have changed since %s", len(mutants), o.since)
 		}
 		return selection{mutants: mutants}, err
-	case o.size < 0 || o.size > len(candidates):
-		return selection{}, fmt.Errorf("-size must be between 0 and %d, the number of mutants in these packages", len(candidates))
 	}
-	seed := o.seed
-	if seed == "" {
-		seed = strconv.Itoa(rand.IntN(1e9))
+	list := maps.Clone(irreversible)
+	if o.packages != strings.Join(product, ",") {
+		maps.DeleteFunc(list, func(dir string, _ []string) bool { return !p.inScope(dir) })
 	}
-	progressf("seed %s: %d of %d mutants in %d packages, and %d fixed mutants", seed, o.size, len(candidates), len(p.scope), len(guards))
-	return selection{mutants: append(guards, sample(candidates, o.size, seed)...), isSample: true, resumeWith: " with SEED=" + seed + " or -seed " + seed}, nil
+	return chooseListed(all, list)
 }
 
 // chooseListed selects the mutants of the listed functions. A function that was renamed or moved is an error.

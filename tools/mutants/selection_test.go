@@ -1,7 +1,6 @@
 package main
 
 import (
-	"go/token"
 	"os"
 	"strings"
 	"testing"
@@ -36,21 +35,8 @@ func TestEveryReasonBelongsToAListedPackage(t *testing.T) {
 	}
 }
 
-func TestASampleGetsANewSeedUnlessOneIsGiven(t *testing.T) {
-	t.Chdir("../..")
-	draw := func(seed string) string {
-		s, err := choose(t.Context(), &program{fset: token.NewFileSet()}, options{seed: seed})
-		require.NoError(t, err)
-		return s.resumeWith
-	}
-	first, second := draw(""), draw("")
-	require.NotEqual(t, first, second)
-	require.Contains(t, draw("7"), "SEED=7 ")
-}
-
 func TestTheVerdict(t *testing.T) {
 	survivor := &mutant{id: "1", file: "p/p.go", function: "f", change: "is negated", original: "a < b"}
-	guard := &mutant{id: "guard", fixed: true}
 	explained := reason{"p", "f", "is negated", "a < b", "both branches are equal"}
 	edited, empty := explained, explained
 	edited.original, empty.why = "a < c", ""
@@ -61,8 +47,6 @@ func TestTheVerdict(t *testing.T) {
 		reasons   []reason
 		want      string
 	}{
-		"a survivor of a sample":          {selection{isSample: true}, []*mutant{survivor}, nil, ""},
-		"a fixed mutant beside a sample":  {selection{isSample: true}, []*mutant{survivor, guard}, nil, "ONLY=guard"},
 		"a survivor in a changed line":    {selection{}, []*mutant{survivor}, nil, "ONLY=1"},
 		"a survivor without a reason":     {listed, []*mutant{survivor}, nil, "{\"p\", \"f\", \"is negated\", `a < b`, \"WHY\"},"},
 		"a survivor with a reason":        {listed, []*mutant{survivor}, []reason{explained}, ""},

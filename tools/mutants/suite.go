@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,16 +26,36 @@ var recordingLimits = limits{time.Hour, 4 * time.Hour}
 // memoryLimit ends an endless loop that allocates, in KiB.
 const memoryLimit = 4 << 20
 
-// suite is the test binary of a package in one stage.
+// suite is the binary with the unit tests of a package.
 type suite struct {
-	stage       *stage
 	dir, binary string
 	links       map[string]bool // the directories of the packages whose mutants it meets
-	tests       []string        // nil for all
 }
 
 // String implements fmt.Stringer.
-func (s *suite) String() string { return fmt.Sprintf("%s (%s)", s.dir, s.stage.name) }
+func (s *suite) String() string { return s.dir }
+
+// listSuites returns a package's suite before those of its importers. A suite meets the mutants of its own package, and with
+// includesImports also those of the packages that it links.
+func listSuites(ctx context.Context, patterns []string, includesImports bool) (all []*suite, err error) {
+	packages, err := goList(ctx, patterns, "-test")
+	if err != nil {
+		return nil, err
+	}
+	slices.SortStableFunc(packages, func(a, b listedPackage) int { return cmp.Compare(len(a.Deps), len(b.Deps)) })
+	for _, p := range packages {
+		binary := slices.IndexFunc(packages, func(other listedPackage) bool { return other.ImportPath == p.ImportPath+".test" })
+		if binary < 0 {
+			continue
+		}
+		s := &suite{dir: dirOf(p.ImportPath), links: map[string]bool{dirOf(p.ImportPath): true}}
+		for _, path := range packages[binary].Deps {
+			s.links[dirOf(path)] = includesImports || dirOf(path) == s.dir
+		}
+		all = append(all, s)
+	}
+	return all, nil
+}
 
 // build compiles the suite with the mutants that it can meet. The other packages come from go's build cache.
 func (s *suite) build(ctx context.Context, work string, mutants []*mutant) error {
@@ -43,7 +64,7 @@ func (s *suite) build(ctx context.Context, work string, mutants []*mutant) error
 		return err
 	}
 	s.binary = filepath.Join(work, "suite.test")
-	build := exec.CommandContext(ctx, "go", "test", "-c", "-vet=off", "-overlay", overlay, "-o", s.binary, "-tags="+s.stage.tags, "-ldflags=-s -w "+s.stage.ldflags)
+	build := exec.CommandContext(ctx, "go", "test", "-c", "-vet=off", "-overlay", overlay, "-o", s.binary, "-ldflags=-s -w")
 	build.Dir, build.Env = s.dir, append(os.Environ(), "CGO_ENABLED=0", "GOGC=400")
 	if out, err := build.CombinedOutput(); err != nil {
 		return fmt.Errorf("build the tests of %s: %w\n%s", s, err, out)
@@ -71,8 +92,8 @@ func (s *suite) run(ctx context.Context, selected, pattern string, l limits) (e 
 	stop := reportRunningTest(out.Name())
 	err = cmd.Run()
 	stop()
-	// A test that crashes leaves its children behind. A control plane ends itself, and removes its files.
-	if cmd.Process != nil && s.stage != integration {
+	// A test that crashes leaves its children behind.
+	if cmd.Process != nil {
 		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // the group is usually empty
 	}
 	if ctx.Err() != nil || cmd.ProcessState == nil {
@@ -84,21 +105,12 @@ func (s *suite) run(ctx context.Context, selected, pattern string, l limits) (e 
 }
 
 func (s *suite) command(ctx context.Context, selected, pattern string, l limits) *exec.Cmd {
-	script := `exec "$@"`
-	if selected != probe.Record { // a recording may have to build Kubernetes
-		script = fmt.Sprintf("ulimit -d %d; %s", memoryLimit, script)
-	}
+	script := fmt.Sprintf(`ulimit -d %d; ulimit -t %.0f; exec "$@"`, memoryLimit, l.cpu.Seconds())
 	// A mutant that ignores a test's kubeconfig must not find the developer's cluster.
 	env := append(os.Environ(), probe.Variable+"="+selected, "KUBECONFIG="+os.DevNull, "KUBERNETES_SERVICE_HOST=")
-	if s.stage != integration { // whose API server would inherit these settings
-		script = fmt.Sprintf("ulimit -t %.0f; %s", l.cpu.Seconds(), script)
-		env = append(env, "GOMAXPROCS=1", "GOGC=400", "TMPDIR="+filepath.Dir(s.binary))
-	}
+	env = append(env, "GOMAXPROCS=1", "GOGC=400", "TMPDIR="+filepath.Dir(s.binary))
 	cmd := exec.CommandContext(ctx, "sh", "-c", script, "sh", s.binary, "-test.v=test2json", "-test.parallel=1",
-		fmt.Sprintf("-test.failfast=%t", selected != probe.Record), "-test.timeout="+l.real.String(), "-test.skip="+s.stage.skip, "-test.run="+pattern)
-	if s.stage == simulator {
-		cmd.Args = append(cmd.Args, "-shrink=false")
-	}
+		fmt.Sprintf("-test.failfast=%t", selected != probe.Record), "-test.timeout="+l.real.String(), "-test.run="+pattern)
 	cmd.Dir, cmd.Env, cmd.SysProcAttr = s.dir, env, &syscall.SysProcAttr{Setpgid: true}
 	return cmd
 }

@@ -22,7 +22,6 @@ type trial struct {
 	mutants []*mutant
 	results map[string]result // by ID
 	state   state
-	limit   int    // of a sampled mutant's simulator tests; 0 for none
 	pattern string // of the tests; empty for all
 }
 
@@ -74,9 +73,6 @@ func (t *trial) attack(ctx context.Context, s *suite) error {
 	for i, m := range targets {
 		r, tests := t.results[m.id], recorded.reaching(m.id)
 		r.Reaching += len(tests)
-		if s.stage == simulator {
-			tests = t.prioritize(m, tests)
-		}
 		noticedBy, passed, err := player.replay(ctx, m, player.order(tests))
 		if err != nil {
 			return err
@@ -95,7 +91,7 @@ func (t *trial) attack(ctx context.Context, s *suite) error {
 }
 
 func (t *trial) recordingOf(ctx context.Context, s *suite) (r *recording, err error) {
-	name := s.stage.name + "-" + strings.ReplaceAll(s.dir, "/", "_")
+	name := strings.ReplaceAll(s.dir, "/", "_")
 	if err := t.state.read(name, &r); r != nil || err != nil {
 		return r, err
 	}
@@ -103,25 +99,4 @@ func (t *trial) recordingOf(ctx context.Context, s *suite) (r *recording, err er
 		return nil, err
 	}
 	return r, t.state.write(name, r)
-}
-
-// prioritize returns the simulator tests that a mutant runs: in turn a test that asserts an outcome,
-// and a history.
-func (t *trial) prioritize(m *mutant, tests []string) (ordered []string) {
-	var outcomes, histories []string
-	for _, name := range tests {
-		if strings.HasPrefix(name, "TestHistory/") {
-			histories = append(histories, name)
-		} else {
-			outcomes = append(outcomes, name)
-		}
-	}
-	for i := range max(len(outcomes), len(histories)) {
-		ordered = append(ordered, outcomes[min(i, len(outcomes)):min(i+1, len(outcomes))]...)
-		ordered = append(ordered, histories[min(i, len(histories)):min(i+1, len(histories))]...)
-	}
-	if m.fixed || t.limit == 0 {
-		return ordered
-	}
-	return ordered[:min(t.limit, len(ordered))]
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -14,7 +15,7 @@ func fakeSuite(t *testing.T) *suite {
 	t.Helper()
 	script, err := filepath.Abs("testdata/fake-suite.sh")
 	require.NoError(t, err)
-	s := &suite{stage: unit, dir: ".", binary: filepath.Join(t.TempDir(), "suite"), links: map[string]bool{".": true}}
+	s := &suite{dir: ".", binary: filepath.Join(t.TempDir(), "suite"), links: map[string]bool{".": true}}
 	require.NoError(t, os.Symlink(script, s.binary))
 	return s
 }
@@ -39,19 +40,19 @@ func prebuilt(*suite) error { return nil }
 
 func TestOnlyAFailureThatDependsOnTheMutantNoticesIt(t *testing.T) {
 	for id, want := range map[string]result{
-		"asserted":  {NoticedBy: ". (unit) TestA/case fails", Reaching: 1},
-		"crashing":  {NoticedBy: ". (unit) TestA/case panics", Reaching: 1},
+		"asserted":  {NoticedBy: ". TestA/case fails", Reaching: 1},
+		"crashing":  {NoticedBy: ". TestA/case panics", Reaching: 1},
 		"ignored":   {Reaching: 1, Passed: 1},
 		"dependent": {Reaching: 1},
 		"flaky":     {Reaching: 1},
-		"staged":    {NoticedBy: ". (unit) TestD fails", Reaching: 1},
+		"staged":    {NoticedBy: ". TestD fails", Reaching: 1},
 		"unreached": {},
 		// It reaches every test, and TestA/case shares a batch with the failing TestB.
-		"initial": {NoticedBy: ". (unit) TestA/case fails", Reaching: 3, Passed: 1},
+		"initial": {NoticedBy: ". TestA/case fails", Reaching: 3, Passed: 1},
 	} {
 		trial := trialOf(t.TempDir(), id)
 		require.NoError(t, trial.run(t.Context(), []*suite{fakeSuite(t)}, prebuilt))
-		want.Suites = []string{". (unit)"}
+		want.Suites = []string{"."}
 		require.Equal(t, want, trial.results[id], id)
 	}
 }
@@ -76,12 +77,10 @@ func TestAResumedRunRepeatsNothing(t *testing.T) {
 }
 
 func TestABrokenSuiteIsLeftForTheNextRun(t *testing.T) {
-	broken, flaky := fakeSuite(t), fakeSuite(t)
-	broken.stage, broken.tests, flaky.tests = integration, []string{"TestB"}, []string{"TestFlaky"}
+	broken := fakeSuite(t)
 	trial := trialOf(t.TempDir(), "ignored")
-	require.EqualError(t, trial.run(t.Context(), []*suite{broken, flaky}, prebuilt), "suite . (integration) did not finish")
+	require.EqualError(t, trial.run(t.Context(), []*suite{broken}, func(*suite) error { return errors.New("no binary") }), "suite . did not finish")
 	require.Len(t, trial.targets(broken), 1)
-	require.Empty(t, trial.targets(flaky))
 }
 
 func TestResultsBelongToTheSourceAndTheSettings(t *testing.T) {
@@ -106,9 +105,8 @@ func TestSurvivorsAreGroupedByKindAndPackage(t *testing.T) {
 	trial.results = map[string]result{"b": {Reaching: 2, Passed: 2}, "d": {Reaching: 2, Passed: 1}, "e": {NoticedBy: "a test"}}
 	var out strings.Builder
 	trial.summarize(&out, nil)
-	require.Regexp(t, `all tests .*\n  p\n    b .*\n\n.*no test .*\n  p\n    c .*\n  q\n    a .*\n\n.*left out\n  p\n    d `, out.String())
+	require.Regexp(t, `all tests .*\n  p\n    b .*\n    d .*\n\n.*no test .*\n  p\n    c .*\n  q\n    a `, out.String())
 	require.Contains(t, out.String(), "1 of   4  25.0%  p\n")
-	require.Contains(t, out.String(), "1 of   5  20.0%  others\n")
 }
 
 func TestATestPassesWithoutAMutantOnlyOnce(t *testing.T) {

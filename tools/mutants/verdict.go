@@ -36,9 +36,6 @@ func explain(survivors []*mutant, reasons []reason) (unexplained []*mutant, unus
 func (s selection) verdict(survivors []*mutant, reasons []reason) error {
 	var errs []error
 	unexplained, unused := explain(survivors, reasons)
-	if s.isSample {
-		unexplained = slices.DeleteFunc(unexplained, sampled)
-	}
 	if len(unexplained) > 0 {
 		errs = append(errs, s.refuseSurvivors(unexplained))
 	}

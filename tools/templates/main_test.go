@@ -2,11 +2,14 @@ package main
 
 import (
 	"cmp"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 
 	wfv1 "github.com/argoproj/argo-workflows/v3/pkg/apis/workflow/v1alpha1"
 	"github.com/stretchr/testify/require"
@@ -115,4 +118,11 @@ func TestAJobIsNotRetriedAfterARollback(t *testing.T) {
 		}
 	}
 	require.ElementsMatch(t, []string{operation.Roll, operation.Resync}, final)
+}
+
+func TestTheTemplatesHaveTheRevisionOfTheAPI(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"manifests/base/jobs.yaml", "workflows/templates/scale.yaml"} {
+		require.Contains(t, string(committed(t, name)), fmt.Sprintf("%s: \"%d\"", v1alpha1.CRDRevisionAnnotation, v1alpha1.CRDRevision), name)
+	}
 }

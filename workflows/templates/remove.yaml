@@ -7,6 +7,7 @@ kind: WorkflowTemplate
 metadata:
   name: remove
   annotations:
+    rollcall.dev/crd-revision: "7"
     workflows.argoproj.io/title: "Remove validators by name"
     workflows.argoproj.io/description: |
       Unstakes the named validators in batches that keep the quorum, and verifies that they have
@@ -32,8 +33,8 @@ spec:
   # The first field overrides Argo's default repository, and the second the controller's workflowDefaults.
   artifactRepositoryRef: {configMap: rollcall-artifacts, key: none}
   archiveLogs: false
-  ttlStrategy:
-    secondsAfterCompletion: 86400
+  # All three fields are set, because Argo would take a missing field from workflowDefaults.
+  ttlStrategy: {secondsAfterCompletion: 86400, secondsAfterSuccess: 86400, secondsAfterFailure: 86400}
   workflowMetadata:
     labels:
       app.kubernetes.io/part-of: rollcall
@@ -174,6 +175,7 @@ spec:
             - {name: ROLLCALL_RUN_UID, value: "{{workflow.uid}}"}
             - {name: ROLLCALL_RUN_NODE, value: "{{node.name}}"}
             - {name: ROLLCALL_RUN_LABELS, value: "{{workflow.labels.json}}"}
+            - {name: ROLLCALL_LAST_ATTEMPT, value: "{{=string(retries) == '2'}}"}
             - name: ROLLCALL_POD
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: ROLLCALL_HOST

@@ -7,6 +7,7 @@ kind: WorkflowTemplate
 metadata:
   name: scale-down
   annotations:
+    rollcall.dev/crd-revision: "7"
     workflows.argoproj.io/title: "Scale the validator set down"
     workflows.argoproj.io/description: |
       Unstakes the validators above the desired count in batches that keep the quorum, and
@@ -31,8 +32,8 @@ spec:
   # The first field overrides Argo's default repository, and the second the controller's workflowDefaults.
   artifactRepositoryRef: {configMap: rollcall-artifacts, key: none}
   archiveLogs: false
-  ttlStrategy:
-    secondsAfterCompletion: 86400
+  # All three fields are set, because Argo would take a missing field from workflowDefaults.
+  ttlStrategy: {secondsAfterCompletion: 86400, secondsAfterSuccess: 86400, secondsAfterFailure: 86400}
   workflowMetadata:
     labels:
       app.kubernetes.io/part-of: rollcall
@@ -175,6 +176,7 @@ spec:
             - {name: ROLLCALL_RUN_UID, value: "{{workflow.uid}}"}
             - {name: ROLLCALL_RUN_NODE, value: "{{node.name}}"}
             - {name: ROLLCALL_RUN_LABELS, value: "{{workflow.labels.json}}"}
+            - {name: ROLLCALL_LAST_ATTEMPT, value: "{{=string(retries) == '2'}}"}
             - name: ROLLCALL_POD
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: ROLLCALL_HOST

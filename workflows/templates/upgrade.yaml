@@ -7,6 +7,7 @@ kind: WorkflowTemplate
 metadata:
   name: upgrade
   annotations:
+    rollcall.dev/crd-revision: "7"
     workflows.argoproj.io/title: "Deploy a new binary at the chain's upgrade height"
     workflows.argoproj.io/description: |
       Records the image in spec.upgrades for the chain's planned upgrade, and waits for the upgrade
@@ -34,8 +35,8 @@ spec:
   # The first field overrides Argo's default repository, and the second the controller's workflowDefaults.
   artifactRepositoryRef: {configMap: rollcall-artifacts, key: none}
   archiveLogs: false
-  ttlStrategy:
-    secondsAfterCompletion: 86400
+  # All three fields are set, because Argo would take a missing field from workflowDefaults.
+  ttlStrategy: {secondsAfterCompletion: 86400, secondsAfterSuccess: 86400, secondsAfterFailure: 86400}
   workflowMetadata:
     labels:
       app.kubernetes.io/part-of: rollcall
@@ -187,6 +188,7 @@ spec:
             - {name: ROLLCALL_RUN_UID, value: "{{workflow.uid}}"}
             - {name: ROLLCALL_RUN_NODE, value: "{{node.name}}"}
             - {name: ROLLCALL_RUN_LABELS, value: "{{workflow.labels.json}}"}
+            - {name: ROLLCALL_LAST_ATTEMPT, value: "{{=string(retries) == '400'}}"}
             - name: ROLLCALL_POD
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: ROLLCALL_HOST
@@ -316,6 +318,7 @@ spec:
             - {name: ROLLCALL_RUN_UID, value: "{{workflow.uid}}"}
             - {name: ROLLCALL_RUN_NODE, value: "{{node.name}}"}
             - {name: ROLLCALL_RUN_LABELS, value: "{{workflow.labels.json}}"}
+            - {name: ROLLCALL_LAST_ATTEMPT, value: "{{=string(retries) == '2'}}"}
             - name: ROLLCALL_POD
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: ROLLCALL_HOST

@@ -1,13 +1,14 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"slices"
 	"strings"
+
+	"github.com/rollcall-dev/rollcall/internal/textfile"
 
 	"github.com/spf13/cobra"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -141,7 +142,7 @@ func (f *adoptFlags) inspectCRDs(ctx context.Context, clients *kube.Clients) {
 			continue
 		}
 		unknownFields, _ := crds.UnknownFields(ctx, clients.ForCluster(cluster))
-		if slices.Contains(unknownFields, "ValidatorNetwork.spec.workload.followers") {
+		if len(unknownFields) > 0 {
 			f.HasOutdatedCRDs = true
 		}
 	}
@@ -193,17 +194,9 @@ func (f *adoptFlags) parse() (err error) {
 const maxOperatorKeyFile = 64 << 10
 
 func readOperatorKey(path string) (keys.Secret, error) {
-	file, err := os.Open(path)
+	content, err := textfile.ReadFile(path, maxOperatorKeyFile)
 	if err != nil {
-		return nil, errors.Unwrap(err) // return the cause without the path, which may be a key that the user has typed by mistake
-	}
-	defer func() { _ = file.Close() }()
-	content, err := io.ReadAll(io.LimitReader(file, maxOperatorKeyFile+1))
-	if err != nil {
-		return nil, err
-	}
-	if len(content) > maxOperatorKeyFile {
-		return nil, fmt.Errorf("it is larger than %d KiB", maxOperatorKeyFile>>10)
+		return nil, cmp.Or(errors.Unwrap(err), err) // omit the path, which may be a key that the user has typed by mistake
 	}
 	return keys.ParseOperator(content)
 }

@@ -28,7 +28,7 @@ func (j *lateJob) cluster(t *testing.T, status v1alpha1.ValidatorNetworkStatus, 
 		responses[lockPath] = fmt.Sprintf(`{"apiVersion":"rollcall.dev/v1alpha1","kind":"DeploymentLock","metadata":{"name":"demo","namespace":"chain","resourceVersion":"7"},
 			"spec":{"token":3,"ttlSeconds":180,"holder":{"run":{"uid":%q}}}}`, holder)
 	}
-	responses["/apis/batch/v1/namespaces/chain/cronjobs/scale-up"] = `{"apiVersion":"batch/v1","kind":"CronJob"}`
+	responses["/apis/batch/v1/namespaces/chain/cronjobs/scale"] = `{"apiVersion":"batch/v1","kind":"CronJob"}`
 	responses["/api/v1/namespaces/chain/pods"] = `{"apiVersion":"v1","kind":"PodList","items":[{"metadata":{"name":"runner"},"spec":{"containers":[{"name":"run"}]}}]}`
 	responses["/apis/apps/v1/namespaces/chain/statefulsets/validator"] = `{"apiVersion":"apps/v1","kind":"StatefulSet","metadata":{"name":"validator"},
 		"spec":{"replicas":2,"selector":{"matchLabels":{"app":"validator"}}}}`

@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"k8s.io/apimachinery/pkg/types"
+
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -36,7 +38,7 @@ func TestAPodWithoutLogsDoesNotHideTheRetry(t *testing.T) {
 	t.Parallel()
 	pod := func(name string, phase corev1.PodPhase) corev1.Pod {
 		return corev1.Pod{
-			TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Pod"}, ObjectMeta: metav1.ObjectMeta{Name: name},
+			TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Pod"}, ObjectMeta: metav1.ObjectMeta{Name: name, UID: types.UID(name)},
 			Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "run"}}}, Status: corev1.PodStatus{Phase: phase},
 		}
 	}

@@ -4,10 +4,13 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/distribution/reference"
+
+	"github.com/rollcall-dev/rollcall/internal/textfile"
 
 	"github.com/spf13/cobra"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -179,7 +182,7 @@ func loadProfile(chain, file string) (profile.Profile, error) {
 		return profile.Profile{}, fault.New(fault.Config, "a chain name and --profile cannot be used together").
 			WithAdvice("specify only one of them")
 	case file != "":
-		text, err := os.ReadFile(file)
+		text, err := textfile.ReadFile(file, profile.MaxBytes)
 		if err != nil {
 			return profile.Profile{}, fault.New(fault.Config, "cannot read the profile").Wrap(err)
 		}
@@ -207,11 +210,10 @@ func setDefaultImages(opts *devnet.Options) error {
 	if strings.Contains(opts.RollcallImage, "@") {
 		return fault.New(fault.Config, "--node-image is required").Because("its name cannot be derived from the digest in --rollcall-image")
 	}
-	name, tag := opts.RollcallImage, ""
-	if i := strings.LastIndex(name, ":"); i > strings.LastIndex(name, "/") {
-		name, tag = name[:i], name[i:]
+	parsed, _ := reference.Parse(opts.RollcallImage) // Options.Complete reports an invalid name
+	if named, ok := parsed.(reference.Named); ok {
+		opts.NodeImage = named.Name() + "-node" + strings.TrimPrefix(opts.RollcallImage, named.Name())
 	}
-	opts.NodeImage = name + "-node" + tag
 	return nil
 }
 

@@ -49,6 +49,7 @@ needs the same objects, and --apply covers all of them.`,
 			grants := []rbac.Grant{rbac.NetworkGrant(validatorNetwork, layout)}
 			// The first Role is also needed before the workloads exist, so an error only omits the second.
 			states, err := workload.NewAllowingUnreadable(session.Clients, validatorNetwork).List(cmd.Context())
+			session.Network = validatorNetwork
 			if err == nil && session.RestartChecker(states).AnyNeedsInspection(cmd.Context()) {
 				grants = append(grants, rbac.InspectionGrant(validatorNetwork, layout))
 			}

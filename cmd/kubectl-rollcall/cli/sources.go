@@ -30,7 +30,7 @@ func (t *target) checkSources(cmd *cobra.Command, values operation.Values) (*sec
 		return nil, nil
 	}
 	urlInSecret, err := t.prepareSecretURL(cmd.Context(), request.Snapshot)
-	if fault.HasCode(err, fault.Config) { // a Secret cannot be used, for example with the pods and Roles of Rollcall 0.3.0
+	if fault.HasCode(err, fault.Config) { // a Secret cannot be used, for example because the pod does not load it
 		fmt.Fprintf(cmd.ErrOrStderr(), "warning: every viewer of the namespace can read the URL in the run\n"+
 			"cause: %v\nnext:  if the URL has credentials, pass it in a Secret; see docs/reference/snapshots.md#private-archives\n", err)
 		return nil, nil

@@ -19,7 +19,6 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
-	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
@@ -38,7 +37,7 @@ func (t *target) prepareSecretURL(ctx context.Context, address string) (*secretU
 	if !known {
 		return nil, fault.New(fault.Config, "%s is not a validator's name", t.argumentValue)
 	}
-	if err := t.checkURLCanBeInSecret(ctx, ordinal, address); err != nil {
+	if err := t.checkURLCanBeInSecret(ordinal, address); err != nil {
 		return nil, err
 	}
 	clients = clients.ForCluster(layout.Cluster(ordinal))
@@ -74,20 +73,11 @@ func (t *target) prepareSecretURL(ctx context.Context, address string) (*secretU
 }
 
 // checkURLCanBeInSecret returns a fault.Config error if the operation needs the literal URL, and cannot use a reference to the Secret.
-func (t *target) checkURLCanBeInSecret(ctx context.Context, ordinal int, address string) error {
+func (t *target) checkURLCanBeInSecret(ordinal int, address string) error {
 	transition := network.TransitionOf(t.network, ordinal)
 	resyncing := transition != nil && transition.Resync != nil && transition.Stalled == ""
 	if resyncing && transition.Resync.Snapshot == address {
 		return fault.New(fault.Config, "the command continues a resync that was started with this URL")
-	}
-	clients := t.session.Clients
-	cronJob, err := clients.Kube.BatchV1().CronJobs(clients.Namespace).Get(ctx, operation.Resync, metav1.GetOptions{})
-	if err != nil {
-		return kube.WrapAPIError(err, "get", "cronjobs.batch", clients.Namespace, operation.Resync)
-	}
-	// Detect Rollcall 0.3.0 by the absence of this label, because an image's name may not contain its version.
-	if cronJob.Spec.JobTemplate.Spec.Template.Labels["app.kubernetes.io/name"] != "rollcall" {
-		return fault.New(fault.Config, "the Rollcall in namespace %s is too old to take a URL from a Secret", clients.Namespace)
 	}
 	return nil
 }

@@ -58,12 +58,12 @@ func TestAURLWithCredentialsIsPassedInASecret(t *testing.T) {
 		patches                 int
 		warns, fails            bool
 	}{
-		"a repeated command":    {node: current, submitted: `{ROLLCALL_RPC_STORED_1_A}`, patches: 1},
-		"another URL":           {node: current, suffix: "2", submitted: `{ROLLCALL_RPC_STORED_1_\w{8}}`, patches: 1},
-		"a failed run":          {node: current, suffix: " --wait", fails: true, submitted: `{\w+}`, patches: 1},
-		"a dry run":             {node: current, suffix: " --dry-run", submitted: `https://example.com/\.\.\.`},
-		"without rollcall-node": {node: `{}`, submitted: `{\w+}`, patches: 1},
-		"a node of 0.3.0":       {node: `{"command":["rollcall-node"]}`, submitted: `https://ann:.*`, warns: true},
+		"a repeated command":        {node: current, submitted: `{ROLLCALL_RPC_STORED_1_A}`, patches: 1},
+		"another URL":               {node: current, suffix: "2", submitted: `{ROLLCALL_RPC_STORED_1_\w{8}}`, patches: 1},
+		"a failed run":              {node: current, suffix: " --wait", fails: true, submitted: `{\w+}`, patches: 1},
+		"a dry run":                 {node: current, suffix: " --dry-run", submitted: `https://example.com/\.\.\.`},
+		"without rollcall-node":     {node: `{}`, submitted: `{\w+}`, patches: 1},
+		"a node without the Secret": {node: `{"command":["rollcall-node"]}`, submitted: `https://ann:.*`, warns: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -84,21 +84,17 @@ func TestAPathIsPassedInASecretUnlessThatBreaksTheRun(t *testing.T) {
 	const inPath, withReference = "https://example.com/s3cret/a.tar", "https://example.com/a.tar?token={ROLLCALL_RPC_TOKEN}"
 	for name, c := range map[string]struct {
 		address, submitted string
-		released           bool
 	}{
-		"a token in the path":      {address: inPath, submitted: "{ROLLCALL_RPC_STORED_1_"},
-		"an installation of 0.3.0": {address: inPath, submitted: inPath, released: true},
-		"a reference in the URL":   {address: withReference, submitted: withReference},
+		"a token in the path":    {address: inPath, submitted: "{ROLLCALL_RPC_STORED_1_"},
+		"a reference in the URL": {address: withReference, submitted: withReference},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			var j finishedJob
-			if withSnapshotSecret(&j, `{}`); c.released {
-				delete(j.routes, "/cronjobs/resync")
-			}
+			withSnapshotSecret(&j, `{}`)
 			_, log, err := typed(t, "resync", "validator-1", "--yes", "--wait=false", "--snapshot", c.address, j.cluster(t))
 			require.NoError(t, err)
-			require.Equal(t, c.released, strings.Contains(log, "warning: "), log)
+			require.NotContains(t, log, "warning: ")
 			require.Contains(t, strings.Join(j.variables(), "\n"), "SNAPSHOT="+c.submitted)
 		})
 	}

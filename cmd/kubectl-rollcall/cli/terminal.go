@@ -5,7 +5,6 @@ import (
 	"log/slog"
 	"os"
 
-	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
 	"github.com/rollcall-dev/rollcall/internal/step/steplog"
@@ -22,14 +21,6 @@ func terminalWidth(w io.Writer) int {
 		return 0
 	}
 	return width
-}
-
-// isInteractive reports whether a user can see a command's question and answer it.
-func isInteractive(cmd *cobra.Command) bool {
-	in, _ := cmd.InOrStdin().(*os.File)
-	out, _ := cmd.ErrOrStderr().(*os.File)
-	isTerminal := func(f *os.File) bool { return f != nil && term.IsTerminal(int(f.Fd())) }
-	return isTerminal(in) && isTerminal(out)
 }
 
 // ANSI colour codes.

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/rollcall-dev/rollcall/internal/textfile"
+
 	"github.com/spf13/cobra"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
@@ -77,7 +79,7 @@ func readSignedFile(stdin io.Reader, path string) (*cosmos.SignedFile, error) {
 		defer f.Close() //nolint:errcheck // it is only read
 		stdin = f
 	}
-	content, err := io.ReadAll(io.LimitReader(stdin, cosmos.MaxSignedFileSize+1))
+	content, err := textfile.Read(stdin, cosmos.MaxSignedFileSize)
 	if err != nil {
 		return nil, fault.New(fault.Config, "cannot read the signed transaction").Wrap(err)
 	}

@@ -16,6 +16,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/distribution/reference"
+
 	yamlnode "go.yaml.in/yaml/v3"
 
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/genesis"
@@ -82,7 +84,6 @@ var (
 	dnsLabelPattern = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$`)
 	notInDNSLabel   = regexp.MustCompile(`[^a-z0-9]+`)
 	chainIDPattern  = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9._-]*$`)
-	imagePattern    = regexp.MustCompile(`^[a-zA-Z0-9][-a-zA-Z0-9._/:@]*$`)
 )
 
 // Complete sets the defaults and validates the options.
@@ -122,7 +123,7 @@ func (o *Options) Complete() error {
 	}
 	images := []struct{ flag, name string }{{"--image", o.Image}, {"--rollcall-image", o.RollcallImage}, {"--node-image", o.NodeImage}}
 	for _, image := range images {
-		if !imagePattern.MatchString(image.name) {
+		if _, err := reference.ParseNormalizedNamed(image.name); err != nil {
 			return fault.New(fault.Config, "%s %q is not a valid image name", image.flag, image.name).
 				WithAdvice("use the form registry.example.com/chain:v1")
 		}

@@ -21,7 +21,7 @@ func TestRollcallIsTheBase(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "kustomization.yaml"), []byte(`
 namespace: pocket
 resources: [../base]
-components: [../components/network-roles, ../components/cronjob, ../components/watcher, ../components/user-roles]
+components: [../components/cronjob, ../components/watcher, ../components/user-roles]
 labels: [{pairs: {app.kubernetes.io/part-of: rollcall}}]
 images: [{name: rollcall, newName: local.test/rollcall, newTag: dev}]
 `), 0o600))

@@ -26,21 +26,3 @@ func (o *Options) roleDocuments() ([]*yamlnode.Node, error) {
 	}
 	return parseDocuments(objects)
 }
-
-// keepSharedRules reduces the Role "rollcall" to the rules that all networks share. The rules that name a network's
-// objects are in the network's own Role.
-func keepSharedRules(role *yamlnode.Node) error {
-	rules, err := rbac.SharedRules()
-	if err != nil {
-		return err
-	}
-	encoded, err := yaml.Marshal(rules)
-	if err != nil {
-		return err
-	}
-	parsed, err := parseDocuments(encoded)
-	if err == nil {
-		*yamlField(role, "rules") = *parsed[0].Content[0]
-	}
-	return err
-}

@@ -89,11 +89,6 @@ func (o *Options) RollcallManifest(withArgo bool) ([]byte, error) {
 		}
 		setField(yamlField(meta, "labels"), "app.kubernetes.io/name", "rollcall")
 		setField(yamlField(meta, "labels"), "app.kubernetes.io/part-of", "rollcall")
-		if kindOf(doc) == "Role" && yamlField(meta, "name").Value == "rollcall" {
-			if err := keepSharedRules(object); err != nil {
-				return nil, err
-			}
-		}
 		o.setImageAndNamespace(object)
 		o.addPullSecrets(doc)
 	}

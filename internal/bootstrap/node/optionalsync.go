@@ -12,11 +12,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/rollcall-dev/rollcall/internal/textfile"
+
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/atomicfile"
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/resync"
 	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 )
 
@@ -43,11 +44,11 @@ const (
 // prefersFastestSync reports whether the settings ConfigMap selects the sync mode "fastest". An invalid value is only
 // logged, because it must not keep a validator from starting.
 func (c Config) prefersFastestSync(log *slog.Logger) bool {
-	raw, err := os.ReadFile(filepath.Join(c.SettingsDir, nodeapi.SyncModeEntry))
+	raw, err := textfile.ReadFile(filepath.Join(c.SettingsDir, nodeapi.SyncModeEntry), 1<<10)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false
 	}
-	mode := strings.ToLower(strings.TrimSpace(string(keys.PlainText(raw))))
+	mode := strings.ToLower(strings.TrimSpace(string(raw)))
 	if err == nil && mode != nodeapi.SyncFastest && mode != nodeapi.SyncByReplay {
 		err = fmt.Errorf("the value must be %s or %s", nodeapi.SyncFastest, nodeapi.SyncByReplay)
 	}

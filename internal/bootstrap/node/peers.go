@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -14,13 +13,11 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/sethvargo/go-retry"
 
-	"github.com/rollcall-dev/rollcall/internal/bootstrap/genesis"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
@@ -70,7 +67,7 @@ func (c *chainInfo) readPeerLists(dir, ownNodeID string) (err error) {
 	c.initialPeers, c.inGenesis, err = readPeers(filepath.Join(dir, "persistent_peers"), ownNodeID)
 	if err == nil {
 		c.laterPeers, _, err = readPeers(filepath.Join(dir, "later_peers"), ownNodeID)
-		if errors.Is(err, fs.ErrNotExist) { // an earlier version of Rollcall has created the ConfigMap
+		if errors.Is(err, fs.ErrNotExist) {
 			c.laterPeers, err = laterPeersFromSummary(dir, c.initialPeers, ownNodeID), nil
 		}
 	}
@@ -78,20 +75,6 @@ func (c *chainInfo) readPeerLists(dir, ownNodeID string) (err error) {
 		return fault.New(fault.Config, "read peers: %w", err).WithAdvice("check that ConfigMap chain-genesis is mounted")
 	}
 	return nil
-}
-
-// laterPeersFromSummary returns the nodes that network.json lists but that are not in the genesis. It returns nil if
-// network.json is missing. It assumes that those nodes use the same headless Service as initialPeers.
-func laterPeersFromSummary(dir string, initialPeers []string, ownNodeID string) []string {
-	var summary genesis.Summary
-	raw, err := os.ReadFile(filepath.Join(dir, "network.json"))
-	if err != nil || json.Unmarshal(raw, &summary) != nil || len(initialPeers) == 0 {
-		return nil
-	}
-	_, service, _ := strings.Cut(hostsOf(initialPeers)[0], ".")
-	summary.Nodes = slices.DeleteFunc(summary.Nodes, func(n genesis.Node) bool { return n.NodeID == ownNodeID })
-	_, later := summary.Peers(func(n genesis.Node) string { return n.Name + "." + service })
-	return later
 }
 
 // addedPeers returns the addresses of the validators whose keys were generated after the genesis. Each is an entry of

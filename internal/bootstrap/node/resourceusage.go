@@ -1,11 +1,7 @@
 package node
 
 import (
-	"fmt"
-	"os"
-	"path/filepath"
-	"strconv"
-	"strings"
+	"github.com/prometheus/procfs"
 )
 
 // This file reads from /proc how much CPU time and I/O the chain binary has used. That shows whether a binary that logs
@@ -39,44 +35,22 @@ func (u resourceUsage) isBusyWhileServingSince(earlier resourceUsage) bool {
 // descendantsUsage sums the usage of all descendants of a process. The direct child is not enough, because a script or
 // cosmovisor may run the chain binary. It is zero if /proc is unreadable.
 func descendantsUsage(ancestorPID int) (sum resourceUsage) {
-	children, usageByPID := map[int][]int{}, map[int]resourceUsage{}
-	files, _ := filepath.Glob("/proc/[0-9]*/stat") // the pattern is valid
-	for _, file := range files {
-		raw, _ := os.ReadFile(file) // the process may have ended
-		// Split the fields of proc_pid_stat(5) that follow the command name. The name is skipped because it may contain
-		// spaces.
-		fields := strings.Fields(string(raw[strings.LastIndexByte(string(raw), ')')+1:]))
-		if len(fields) < 15 {
-			continue
+	children, ticks := map[int][]procfs.Proc{}, map[int]int64{}
+	processes, _ := procfs.AllProcs()
+	for _, process := range processes {
+		if stat, err := process.Stat(); err == nil { // the process may have ended
+			children[stat.PPID] = append(children[stat.PPID], process)
+			ticks[stat.PID] = int64(stat.UTime+stat.STime) + int64(stat.CUTime+stat.CSTime)
 		}
-		pid := int(sumNumbers(filepath.Base(filepath.Dir(file))))
-		parent := int(sumNumbers(fields[1]))
-		children[parent] = append(children[parent], pid)
-		usageByPID[pid] = resourceUsage{cpuTicks: sumNumbers(fields[11:15]...)} // utime, stime, cutime and cstime
 	}
 	for queue := children[ancestorPID]; len(queue) > 0; queue = queue[1:] {
-		pid := queue[0]
-		raw, _ := os.ReadFile(fmt.Sprintf("/proc/%d/io", pid)) // a kernel may lack this file
-		sum.cpuTicks += usageByPID[pid].cpuTicks
-		sum.ioBytes += sumNumbers(strings.Fields(string(raw))...)
-		for line := range strings.Lines(string(raw)) {
-			if strings.HasPrefix(line, "read_bytes") || strings.HasPrefix(line, "write_bytes") {
-				sum.diskBytes += sumNumbers(strings.Fields(line)...)
-			}
-		}
+		pid := queue[0].PID
+		counters, _ := queue[0].IO() // a kernel may lack this file
+		disk := int64(counters.ReadBytes + counters.WriteBytes)
+		sum.cpuTicks, sum.diskBytes = sum.cpuTicks+ticks[pid], sum.diskBytes+disk
+		sum.ioBytes += int64(counters.RChar+counters.WChar) + disk
 		queue = append(queue, children[pid]...)
 		delete(children, pid) // a reused process ID could form a cycle
-	}
-	return sum
-}
-
-// sumNumbers returns the sum of those words that are integers, and ignores the other words. For a single word it is the
-// parsed value.
-func sumNumbers(words ...string) (sum int64) {
-	for _, word := range words {
-		if n, err := strconv.ParseInt(word, 10, 64); err == nil {
-			sum += n
-		}
 	}
 	return sum
 }

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/rollcall-dev/rollcall/internal/textfile"
+
 	"github.com/pelletier/go-toml/v2"
 
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/atomicfile"
@@ -153,7 +155,10 @@ func readSettings(path, description string) (map[string]any, error) {
 
 func parseSettings(raw []byte, description string) (map[string]any, error) {
 	settings := map[string]any{}
-	err := toml.Unmarshal(raw, &settings)
+	text, err := textfile.Decode(raw)
+	if err == nil {
+		err = toml.Unmarshal(text, &settings)
+	}
 	var syntaxErr *toml.DecodeError
 	if errors.As(err, &syntaxErr) {
 		line, _ := syntaxErr.Position()

@@ -84,8 +84,7 @@ func readMinSigningState(secretsDir string) (minState signingState, err error) {
 }
 
 // raiseSigningState replaces the volume's signing state with minState if that is higher. It also rewrites a state that
-// CometBFT cannot load, such as one in TMKMS's format. An earlier release of Rollcall copied such states from the
-// Secret without converting them.
+// CometBFT cannot load, such as one in TMKMS's format.
 func raiseSigningState(home string, minState signingState) error {
 	raw, err := os.ReadFile(signingStateFile(home))
 	if err != nil {

@@ -7,8 +7,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/agnivade/levenshtein"
+
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/spelling"
 )
 
 // This file warns of keys in the user's config.toml and app.toml that the chain binary probably ignores, such as a
@@ -98,9 +99,9 @@ func (s setting) suggestCorrection(known []setting) (clause string) {
 	for _, candidate := range known {
 		candidateKey := normalizeKey(strings.ToLower(candidate.key))
 		distances := []int{ // in order of importance
-			spelling.Distance(baseName(key), baseName(candidateKey)),
-			spelling.Distance(key, candidateKey),
-			spelling.Distance(s.file, candidate.file),
+			levenshtein.ComputeDistance(baseName(key), baseName(candidateKey)),
+			levenshtein.ComputeDistance(key, candidateKey),
+			levenshtein.ComputeDistance(s.file, candidate.file),
 		}
 		if distances[0] > len(baseName(key))/3 { // more than a third of the name differs
 			continue

@@ -22,7 +22,7 @@ var pasteMistakes = []struct {
 // findPasteMistake returns an error for the first paste mistake in text, or nil. Call it only after parsing has failed,
 // because a valid profile may have these characters in a value.
 func findPasteMistake(text []byte, source string) error {
-	for i, line := range strings.Split(strings.TrimPrefix(string(text), "\ufeff"), "\n") {
+	for i, line := range strings.Split(string(text), "\n") {
 		for _, mistake := range pasteMistakes {
 			if mistake.pattern.MatchString(line) {
 				return fault.New(fault.Config, "%s is not a valid profile", source).Because("line %d %s", i+1, mistake.cause).WithAdvice("%s", mistake.advice)

@@ -17,9 +17,10 @@ import (
 
 	"sigs.k8s.io/yaml"
 
+	"github.com/agnivade/levenshtein"
+
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
-	"github.com/rollcall-dev/rollcall/internal/spelling"
 	"github.com/rollcall-dev/rollcall/internal/yamltext"
 )
 
@@ -138,7 +139,7 @@ func (c catalog) closestName(name string) string {
 	name = strings.ToLower(strings.TrimSpace(name))
 	best, bestDistance := "", 1+len(name)/3
 	consider := func(chain, alias string) {
-		if d := spelling.Distance(name, alias); alias != "" && d < bestDistance {
+		if d := levenshtein.ComputeDistance(name, alias); alias != "" && d < bestDistance {
 			best, bestDistance = chain, d
 		}
 	}
@@ -183,11 +184,11 @@ func Parse(text []byte, source string) (Profile, error) {
 	return p, nil
 }
 
-// maxProfileBytes limits a profile. Its genesis settings must fit in a ConfigMap.
-const maxProfileBytes = 512 << 10
+// MaxBytes limits a profile. Its genesis settings must fit in a ConfigMap.
+const MaxBytes = 512 << 10
 
 func decode(text []byte) (p Profile, _ error) {
-	exact, err := yamltext.Decode(text, maxProfileBytes)
+	exact, err := yamltext.Decode(text, MaxBytes)
 	if err != nil {
 		return p, err
 	}

@@ -133,12 +133,9 @@ func Open(home string, log *slog.Logger) (*Volume, error) {
 	if !v.isMount("data") {
 		return v, v.resume()
 	}
-	// The data directory is a separate mount, so the bookkeeping files belong inside it. An earlier version of Rollcall
-	// always kept the journal in the home directory, so a replacement that is recorded there is finished first.
-	if _, err := os.Stat(v.path(journalFile)); err == nil {
-		if err := v.resume(); err != nil || v.journal.Current != nil {
-			return v, err
-		}
+	// The data directory is a separate mount, so the bookkeeping files belong inside it.
+	if inProgress, err := v.resumeInHome(); inProgress || err != nil {
+		return v, err
 	}
 	v.workDir, v.journal = workDirInData, journal{Finished: v.journal.Finished}
 	return v, v.resume()

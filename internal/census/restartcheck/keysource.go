@@ -6,11 +6,12 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/rollcall-dev/rollcall/internal/kube/script"
+
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/util/sets"
 
-	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
 
@@ -87,7 +88,7 @@ func injectorSettings(pod *corev1.Pod) sets.Set[string] {
 func keySettings(pod *corev1.Pod) sets.Set[string] {
 	var words []string
 	for _, c := range slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers) {
-		words = append(words, strings.Fields(nodepod.CommandLine(c))...)
+		words = append(words, strings.Fields(script.Of(c).Text())...)
 		for _, e := range c.Env {
 			if e.ValueFrom == nil {
 				words = append(words, e.Name+"="+e.Value)

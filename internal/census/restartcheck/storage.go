@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/rollcall-dev/rollcall/internal/kube/script"
+
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
@@ -42,8 +44,6 @@ type storage struct {
 }
 
 var (
-	// startCommandPattern finds the command that starts the node in a shell script, such as "simd start --home /data".
-	startCommandPattern = regexp.MustCompile(`(?m)[^\n;&|]*[ \t]start(?:$|[ \t][^\n;&|]*)`)
 	// dataRelocationPattern matches the ways to keep the data outside the home directory: a symbolic link, and the
 	// settings db_dir and priv_validator_state_file.
 	dataRelocationPattern = regexp.MustCompile(`(?i)\bln\s+-\w*s|db[_-]dir|priv[_-]validator[_-]state[_-]file`)
@@ -53,17 +53,18 @@ var (
 
 // homeOf returns the home directory of a node; empty if its container does not show it.
 func homeOf(container corev1.Container) string {
-	line := nodepod.CommandLine(container)
+	commands := script.Of(container).Commands
 	if nodepod.UsesWrapper(container) {
-		if home, found := nodepod.HomeFlag(container, line); found {
+		if home, found := nodepod.HomeFlag(commands...); found {
 			return home
 		}
 		return nodeapi.DefaultHome
 	}
 	var homes []string
-	for _, command := range startCommandPattern.FindAllString(" "+line, -1) {
-		home, _ := nodepod.HomeFlag(container, command)
-		homes = append(homes, home)
+	for _, words := range commands {
+		if home, _ := nodepod.HomeFlag(words); slices.Contains(words, "start") {
+			homes = append(homes, home)
+		}
 	}
 	homes = slices.Compact(homes)
 	if len(homes) != 1 {
@@ -75,7 +76,7 @@ func homeOf(container corev1.Container) string {
 // mightRelocateData reports whether a command or a variable of a pod may put the data outside the home directory.
 func mightRelocateData(pod *corev1.Pod) bool {
 	return slices.ContainsFunc(slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers), func(c corev1.Container) bool {
-		return dataRelocationPattern.MatchString(nodepod.CommandLine(c)) || slices.ContainsFunc(c.Env, func(e corev1.EnvVar) bool {
+		return dataRelocationPattern.MatchString(script.Of(c).Text()) || slices.ContainsFunc(c.Env, func(e corev1.EnvVar) bool {
 			return dataRelocationPattern.MatchString(e.Name)
 		})
 	})

@@ -12,9 +12,10 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/rollcall-dev/rollcall/internal/textfile"
+
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
@@ -48,7 +49,11 @@ func parseSignedFile(content []byte) (*SignedFile, error) {
 	if len(content) > MaxSignedFileSize {
 		return nil, fmt.Errorf("it is larger than %d bytes", MaxSignedFileSize)
 	}
-	text := bytes.TrimSpace(keys.PlainText(content))
+	text, err := textfile.Decode(content)
+	if err != nil {
+		return nil, err
+	}
+	text = bytes.TrimSpace(text)
 	var parts struct{ Body, Signatures json.RawMessage }
 	var compact bytes.Buffer
 	switch {
@@ -74,7 +79,6 @@ func parseSignedFile(content []byte) (*SignedFile, error) {
 	case signers != 1 || signatures != 1:
 		return nil, fmt.Errorf("it has %d signers and %d signatures, but only the operator account may sign", signers, signatures)
 	}
-	var err error
 	file.signer, err = file.tx.AuthInfo.Signers[0].encode()
 	return file, err
 }

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/rollcall-dev/rollcall/internal/yamltext"
+
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/util/jsonpath"
 	"sigs.k8s.io/yaml"
@@ -158,7 +160,7 @@ func parseConfig(options map[string]string) (*Config, error) {
 		Timeout: metav1.Duration{Duration: 20 * time.Second}, HaltAfter: metav1.Duration{Duration: 90 * time.Second},
 		TimeoutBlocks: 20, ChangeDelay: 2, PowerReduction: 1,
 	}
-	if err := yaml.UnmarshalStrict([]byte(options[optionCommands]), config); err != nil {
+	if err := config.decode([]byte(options[optionCommands])); err != nil {
 		return nil, configError("%s: %w", optionCommands, err)
 	}
 	var problems []error
@@ -264,4 +266,14 @@ func (c *Command) compile(name string) error {
 		}
 	}
 	return errors.Join(problems...)
+}
+
+// maxCommandsSize limits the option commands, with its aliases expanded, in bytes.
+const maxCommandsSize = 256 << 10
+
+func (c *Config) decode(text []byte) error {
+	if _, err := yamltext.Decode(text, maxCommandsSize); err != nil { // it limits what aliases and nesting can cost below
+		return err
+	}
+	return yaml.UnmarshalStrict(text, c)
 }

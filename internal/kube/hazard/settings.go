@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/rollcall-dev/rollcall/internal/kube/script"
+
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -67,19 +69,17 @@ func (s *search) settingSources(ctx context.Context, pod *corev1.Pod) (all []set
 // those variables expanded.
 func (s *search) containerText(ctx context.Context, container corev1.Container) string {
 	var text strings.Builder
-	var replacements []string
-	for _, e := range container.Env {
-		value := e.Value
+	container.Env = slices.Clone(container.Env)
+	for i, e := range container.Env {
 		if e.ValueFrom != nil && e.ValueFrom.ConfigMapKeyRef != nil {
-			value = s.configMap(ctx, e.ValueFrom.ConfigMapKeyRef.Name)[e.ValueFrom.ConfigMapKeyRef.Key]
+			container.Env[i] = corev1.EnvVar{Name: e.Name, Value: s.configMap(ctx, e.ValueFrom.ConfigMapKeyRef.Name)[e.ValueFrom.ConfigMapKeyRef.Key]}
 		}
-		fmt.Fprintf(&text, "%s=%s\n", e.Name, value)
-		replacements = append(replacements, "$("+e.Name+")", value, "${"+e.Name+"}", value, "$"+e.Name, value)
+		fmt.Fprintf(&text, "%s=%s\n", e.Name, container.Env[i].Value)
 	}
-	text.WriteString(strings.NewReplacer(replacements...).Replace(strings.Join(slices.Concat(container.Command, container.Args), " ")))
-	return withoutComments(text.String())
+	return withoutComments(text.String() + script.Of(container).Text())
 }
 
+// withoutComments removes the comments of a file of settings, whose format is not known.
 func withoutComments(text string) string {
 	var kept strings.Builder
 	for line := range strings.Lines(text) {

@@ -5,9 +5,10 @@ package nodepod
 import (
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/rollcall-dev/rollcall/internal/kube/script"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -18,14 +19,21 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-var (
-	shellComment = regexp.MustCompile(`(?:^|\s)#.*`)
-	binaryName   = regexp.MustCompile(`(?:^|[^\w.-])rollcall-node(?:$|[^\w./-])`)
-)
-
 // UsesWrapper reports whether a container starts its chain binary through the wrapper rollcall-node.
 func UsesWrapper(container corev1.Container) bool {
-	return slices.ContainsFunc(container.Command, func(arg string) bool { return binaryName.MatchString(shellComment.ReplaceAllString(arg, "")) })
+	isWrapper := func(word string) bool { return strings.HasSuffix("/"+word, "/rollcall-node") }
+	container.Args = nil // a listed pod has none
+	return slices.ContainsFunc(slices.Concat(script.Of(container).Commands...), isWrapper)
+}
+
+// CheckWrapper returns a fault.Refused error if the startup report of a node's rollcall-node shows that it is outdated.
+// The report is nil if the log does not have it.
+func CheckWrapper(name string, report *nodeapi.Prepared) error {
+	if report == nil || report.IsSupported {
+		return nil
+	}
+	return fault.New(fault.Refused, "the rollcall-node of %s is too old for this version of Rollcall", name).
+		WithAdvice("%s, then run: %s", remedy.UpdateRollcallNode.WithText("update the rollcall-node image in the pod template"), remedy.Roll(name))
 }
 
 // SettingsConfigMap returns the name of the ConfigMap from which rollcall-node in the given container reads both its
@@ -59,7 +67,7 @@ func SettingsConfigMap(pod corev1.PodSpec, container corev1.Container) (string, 
 // sync snapshots. It returns nil in case of doubt, such as for a log that is unreadable or rotated. It also returns nil
 // if a node has joined a chain that already existed, because that chain's public nodes supply the snapshots.
 func RequireSnapshots(ctx context.Context, clients *kube.Clients, pods []*corev1.Pod) error {
-	var snapshotsDisabled, outdatedWrapper []string
+	var snapshotsDisabled []string
 	for _, pod := range pods {
 		if !UsesWrapper(workload.NodeContainer(pod)) {
 			return nil
@@ -68,20 +76,13 @@ func RequireSnapshots(ctx context.Context, clients *kube.Clients, pods []*corev1
 		switch prepared := nodeapi.ParseReports(log).Prepared; {
 		case prepared == nil || prepared.JoinedExistingChain:
 			return nil
-		case prepared.SnapshotInterval == nil:
-			outdatedWrapper = append(outdatedWrapper, pod.Name)
-		case *prepared.SnapshotInterval == 0:
+		case prepared.SnapshotInterval == 0:
 			snapshotsDisabled = append(snapshotsDisabled, pod.Name)
 		default:
 			return nil
 		}
 	}
-	switch {
-	case len(outdatedWrapper) > 0:
-		return fault.New(fault.Refused, "no node offers state sync snapshots: the rollcall-node in %s is too old",
-			strings.Join(outdatedWrapper, ", ")).
-			WithAdvice("%s, then run: %s", remedy.UpdateRollcallNode.WithText("update the rollcall-node image in the pod template"), remedy.Roll())
-	case len(snapshotsDisabled) > 0:
+	if len(snapshotsDisabled) > 0 {
 		return fault.New(fault.Refused, "no node offers state sync snapshots: the settings of %s disable them",
 			strings.Join(snapshotsDisabled, ", ")).
 			WithAdvice(`in app.toml of ConfigMap chain-settings, set state-sync.snapshot-interval above 0 and a pruning other than "everything", then run: %s`,

@@ -15,6 +15,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 )
 
 func TestRequireSnapshots(t *testing.T) {
@@ -23,7 +24,6 @@ func TestRequireSnapshots(t *testing.T) {
 		"offers":   `{"msg":"node prepared","snapshotInterval":100}`,
 		"disabled": `{"msg":"node prepared","snapshotInterval":0}`,
 		"joined":   `{"msg":"node prepared","snapshotInterval":0,"joined":true}`,
-		"older":    `{"msg":"node prepared"}`,
 		"rotated":  "INF committed state",
 	}
 	fakeAPI := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -32,7 +32,7 @@ func TestRequireSnapshots(t *testing.T) {
 	t.Cleanup(fakeAPI.Close)
 	clients := &kube.Clients{Kube: kubernetes.NewForConfigOrDie(&rest.Config{Host: fakeAPI.URL, QPS: -1}), Namespace: "test"}
 	for other, want := range map[string]string{
-		"offers": "", "joined": "", "rotated": "", "disabled": "the settings of disabled, disabled disable them", "older": "the rollcall-node in older is too old",
+		"offers": "", "joined": "", "rotated": "", "disabled": "the settings of disabled, disabled disable them",
 	} {
 		var pods []*corev1.Pod
 		for _, name := range []string{"disabled", other} {
@@ -74,4 +74,11 @@ func TestAScriptThatOnlyMentionsRollcallNodeDoesNotRunIt(t *testing.T) {
 	} {
 		require.Equal(t, want, UsesWrapper(corev1.Container{Command: []string{"sh", "-c", script}}), script)
 	}
+}
+
+func TestAnOutdatedWrapperIsRefused(t *testing.T) {
+	t.Parallel()
+	require.NoError(t, CheckWrapper("a", nil))
+	require.NoError(t, CheckWrapper("a", nodeapi.ParseReports(`{"msg":"node prepared","reverts":true}`).Prepared))
+	require.ErrorContains(t, CheckWrapper("a", nodeapi.ParseReports(`{"msg":"node prepared"}`).Prepared), "update the rollcall-node image")
 }

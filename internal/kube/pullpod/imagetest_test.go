@@ -28,3 +28,17 @@ func TestATrialFailsOnlyOnEvidenceAgainstTheImage(t *testing.T) {
 		require.Equal(t, c.cause == "", passed, name)
 	}
 }
+
+func TestAnImageTestThatRanNothingHasNotPassed(t *testing.T) {
+	t.Parallel()
+	node := corev1.Container{Name: "node", Command: []string{"simd"}}
+	validator := &corev1.Pod{Spec: corev1.PodSpec{Containers: []corev1.Container{node}}}
+	pod := NewImageTest(validator, &validator.Spec, node, "chain:v2")
+	require.EqualValues(t, 65532, *pod.Spec.SecurityContext.RunAsUser, "an image may name its user, or have none")
+
+	waiting := &corev1.ContainerStateWaiting{Reason: "CreateContainerConfigError", Message: "image has non-numeric user"}
+	pod.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: pod.Spec.Containers[0].Name, State: corev1.ContainerState{Waiting: waiting}}}
+	passed, cause := ImageTestResult(pod)
+	require.False(t, passed)
+	require.Contains(t, cause, "non-numeric user")
+}

@@ -5,6 +5,8 @@ import (
 	"path"
 	"slices"
 
+	"github.com/rollcall-dev/rollcall/internal/kube/script"
+
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 
@@ -19,9 +21,10 @@ import (
 // unchanged.
 func homeOf(set *appsv1.StatefulSet, homeOverride string) (string, error) {
 	node := workload.TemplateNodeContainer(set)
-	home, found := nodepod.HomeFlag(node, nodepod.CommandLine(node))
+	started := script.Of(node)
+	home, found := nodepod.HomeFlag(started.Commands...)
 	if homeOverride != "" || !found {
-		home = nodepod.ExpandPath(node, cmp.Or(homeOverride, "$DAEMON_HOME")) // Cosmovisor's variable
+		home = nodepod.KnownPath(cmp.Or(homeOverride, started.Variable("DAEMON_HOME"))) // Cosmovisor's variable
 	}
 	if home == "" {
 		return "", fault.New(fault.Config, "the home directory of the node in %s %w", workloadDisplayName(set), ErrNeedsFlag).

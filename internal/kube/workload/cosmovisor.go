@@ -1,9 +1,11 @@
 package workload
 
 import (
-	"regexp"
+	"path"
 	"slices"
 	"strings"
+
+	"github.com/rollcall-dev/rollcall/internal/kube/script"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -21,10 +23,6 @@ const (
 	// pods that it lists. If those arguments showed Cosmovisor, it adds this variable to its copy of the pod.
 	detectedVariable = "ROLLCALL_COSMOVISOR_DETECTED"
 )
-
-// cosmovisorCommand matches "cosmovisor run" or "cosmovisor start" in a command line or an inline script. It does not
-// match a binary that merely lies in Cosmovisor's directory.
-var cosmovisorCommand = regexp.MustCompile(`(?m)^([^#\n]*[\s/])?cosmovisor[ \t]+(run|start)\b`)
 
 // runsCosmovisor reports whether Cosmovisor starts the chain node of a container.
 func runsCosmovisor(layout roster.Layout, container corev1.Container) bool {
@@ -56,7 +54,15 @@ func showsCosmovisor(container corev1.Container) bool {
 	// A chain's own binary is called with "start", and Cosmovisor with "run start". Without a command, the arguments
 	// "run start" therefore show that the image's entrypoint is Cosmovisor.
 	isEntrypoint := len(container.Command) == 0 && strings.HasPrefix(line+" ", "run start ") && setsVariable(container, daemonVariable)
-	return isEntrypoint || setsVariable(container, detectedVariable) || cosmovisorCommand.MatchString(line)
+	return isEntrypoint || setsVariable(container, detectedVariable) ||
+		strings.Contains(line, "cosmovisor") && slices.ContainsFunc(script.Of(container).Commands, callsCosmovisor)
+}
+
+// callsCosmovisor reports whether a command has "cosmovisor run" or "cosmovisor start". A binary that merely lies in
+// Cosmovisor's directory does not count.
+func callsCosmovisor(words []string) bool {
+	i := slices.IndexFunc(words, func(word string) bool { return path.Base(word) == "cosmovisor" })
+	return i >= 0 && i+1 < len(words) && (words[i+1] == "run" || words[i+1] == "start")
 }
 
 // IsCosmovisorUncertain reports whether a pod of these validators sets DAEMON_NAME, while neither its

@@ -141,7 +141,7 @@ var bareBackOff = regexp.MustCompile(`^Back-off pulling image "[^"]*"$`)
 // transientMessage matches the registry and runtime errors that a retry may overcome: a slow, busy or unreachable
 // network, registry or node.
 var transientMessage = regexp.MustCompile(`(?i)time-?out|timed out|deadline exceeded|connection (refused|reset)|no route to host|network is unreachable|` +
-	`temporar|unavailable|too ?many ?requests|unexpected EOF|is reserved for|server misbehaving|\b(429|50[0-4]) [A-Z]|no space left`)
+	`temporar|unavailable|too ?many ?requests|\bEOF\b|QPS exceeded|is reserved for|server misbehaving|\b(429|50[0-4]) [A-Z]|no space left`)
 
 // IsBeingCreated reports whether a pod is pending and none of its containers has started, as while the kubelet mounts
 // its volumes and creates its sandbox.

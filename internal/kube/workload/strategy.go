@@ -88,7 +88,7 @@ func onDeleteReasonOf(set *appsv1.StatefulSet) OnDeleteReason {
 		return annotated
 	}
 	if len(writers) > 0 {
-		return OnDeleteForRestart // set by an earlier Rollcall release, which wrote no annotation
+		return OnDeleteForRestart // only Rollcall has written the field, but the annotation is missing
 	}
 	return ""
 }

@@ -3,7 +3,8 @@ package workload
 import (
 	"context"
 	"slices"
-	"strings"
+
+	"github.com/distribution/reference"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -13,9 +14,8 @@ import (
 
 // Repository returns an image's name without its tag and digest.
 func Repository(image string) string {
-	image, _, _ = strings.Cut(image, "@")
-	if colon := strings.LastIndexByte(image, ':'); colon > strings.LastIndexByte(image, '/') {
-		return image[:colon]
+	if named, err := reference.ParseNormalizedNamed(image); err == nil {
+		return reference.FamiliarName(named)
 	}
 	return image
 }

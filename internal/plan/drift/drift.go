@@ -31,29 +31,29 @@ type Kind string
 
 // The kinds of differences.
 const (
-	DesiredCountChanged Kind = "WishChanged"      // the desired count differs from that of the last operation
-	ReplicasChanged     Kind = "ReplicasChanged"  // the StatefulSet was scaled by another client
-	OutOfBounds         Kind = "OutOfBounds"      // the StatefulSet has fewer or more pods than spec.safety or the quorum allows
-	NotStaked           Kind = "NotStaked"        // a desired validator runs, but has no stake
-	StakedButNotDesired Kind = "StakedButGone"    // a validator has a stake, but is no longer desired
-	Jailed              Kind = "Jailed"           // the chain has jailed a desired validator
-	Tombstoned          Kind = "Tombstoned"       // a desired validator is banned permanently for double signing
-	OutsideActiveSet    Kind = "OutsideActiveSet" // a validator is staked, but the chain's active set is full
-	NotSigning          Kind = "Silent"           // a validator is in the consensus set and runs, but does not sign
-	PodMissing          Kind = "PodMissing"       // a desired validator has no pod
-	PodStuck            Kind = "PodStuck"         // a pod crashes, cannot start or does not terminate
-	ExternalValidator   Kind = "ForeignValidator" // the consensus set has a validator that this network does not manage
-	StateLost           Kind = "StateLost"        // the status lacks validators that are in consensus
-	RunDied             Kind = "RunDied"          // an operation's run ended without reporting a result
-	TemplatePending     Kind = "TemplateWaits"    // pods lack their StatefulSet's current template, and its rollout is paused
+	DesiredCountChanged Kind = v1alpha1.ReasonWishChanged      // the desired count differs from that of the last operation
+	ReplicasChanged     Kind = v1alpha1.ReasonReplicasChanged  // the StatefulSet was scaled by another client
+	OutOfBounds         Kind = v1alpha1.ReasonOutOfBounds      // the StatefulSet has fewer or more pods than spec.safety or the quorum allows
+	NotStaked           Kind = v1alpha1.ReasonNotStaked        // a desired validator runs, but has no stake
+	StakedButNotDesired Kind = v1alpha1.ReasonStakedButGone    // a validator has a stake, but is no longer desired
+	Jailed              Kind = v1alpha1.ReasonJailed           // the chain has jailed a desired validator
+	Tombstoned          Kind = v1alpha1.ReasonTombstoned       // a desired validator is banned permanently for double signing
+	OutsideActiveSet    Kind = v1alpha1.ReasonOutsideActiveSet // a validator is staked, but the chain's active set is full
+	NotSigning          Kind = v1alpha1.ReasonSilent           // a validator is in the consensus set and runs, but does not sign
+	PodMissing          Kind = v1alpha1.ReasonPodMissing       // a desired validator has no pod
+	PodStuck            Kind = v1alpha1.ReasonPodStuck         // a pod crashes, cannot start or does not terminate
+	ExternalValidator   Kind = v1alpha1.ReasonForeignValidator // the consensus set has a validator that this network does not manage
+	StateLost           Kind = v1alpha1.ReasonStateLost        // the status lacks validators that are in consensus
+	RunDied             Kind = v1alpha1.ReasonRunDied          // an operation's run ended without reporting a result
+	TemplatePending     Kind = v1alpha1.ReasonTemplateWaits    // pods lack their StatefulSet's current template, and its rollout is paused
 
-	TransitionPending  Kind = "TransitionPending"  // a restart or key change is not verified, and no run continues it
-	MixedRevisions     Kind = "MixedRevisions"     // a lost pod would be recreated from an earlier revision
-	StrategyOverridden Kind = "StrategyOverridden" // a StatefulSet still has the OnDelete strategy that a run has set
-	RolloutUnpaused    Kind = "RolloutUnpaused"    // Kubernetes would deploy a changed template itself
-	NodeLost           Kind = "NodeLost"           // the Kubernetes node of a validator's pod does not respond
-	UpgradePending     Kind = "UpgradePending"     // the height of an entry of spec.upgrades is near
-	UpgradeIncomplete  Kind = "UpgradeIncomplete"  // a node lacks the binary of a started upgrade, or would lose it
+	TransitionPending  Kind = v1alpha1.ReasonTransitionPending  // a restart or key change is not verified, and no run continues it
+	MixedRevisions     Kind = v1alpha1.ReasonMixedRevisions     // a lost pod would be recreated from an earlier revision
+	StrategyOverridden Kind = v1alpha1.ReasonStrategyOverridden // a StatefulSet still has the OnDelete strategy that a run has set
+	RolloutUnpaused    Kind = v1alpha1.ReasonRolloutUnpaused    // Kubernetes would deploy a changed template itself
+	NodeLost           Kind = v1alpha1.ReasonNodeLost           // the Kubernetes node of a validator's pod does not respond
+	UpgradePending     Kind = v1alpha1.ReasonUpgradePending     // the height of an entry of spec.upgrades is near
+	UpgradeIncomplete  Kind = v1alpha1.ReasonUpgradeIncomplete  // a node lacks the binary of a started upgrade, or would lose it
 )
 
 // Kinds lists every kind.
@@ -165,17 +165,13 @@ func (f *finder) reportDueUpgrade() {
 	}
 }
 
-// externalNote stays in the message of the Drifted condition after external validators were reported once. Every
-// Rollcall release, including older releases, looks for this prefix, and then does not report the validators again.
+// externalNote stays in the message of the Drifted condition after external validators were reported once.
 const externalNote = string(ExternalValidator) + ": the consensus set also has external validators, which are ignored"
-
-// legacyExternalNote is the note that earlier releases stored instead of externalNote.
-const legacyExternalNote = "others have validators in consensus, too"
 
 // externalReported reports whether the Drifted condition has already reported external validators.
 func externalReported(vnet *v1alpha1.ValidatorNetwork) bool {
 	condition := meta.FindStatusCondition(vnet.Status.Conditions, v1alpha1.ConditionDrifted)
-	return condition != nil && (strings.Contains(condition.Message, string(ExternalValidator)+": ") || strings.Contains(condition.Message, legacyExternalNote))
+	return condition != nil && strings.Contains(condition.Message, string(ExternalValidator)+": ")
 }
 
 func (f *finder) add(kind Kind, subject, observation string, action remedy.Advice) {

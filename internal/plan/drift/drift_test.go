@@ -17,7 +17,6 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/plan/drift"
-	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
@@ -388,25 +387,6 @@ func TestValidatorsOfOthersAreToldOnce(t *testing.T) {
 		s.c.UnmanagedValidators = append(s.c.UnmanagedValidators, chain.SetMember{Address: "Y", Power: power})
 		drifted, news = look()
 		require.False(t, drifted || news, "and then there is nothing to say")
-	}
-}
-
-func TestExternalValidatorsAreReportedOnceAcrossReleases(t *testing.T) {
-	t.Parallel()
-	for name, stored := range map[string]string{
-		"1922415 reported them":   "ForeignValidator: X has power 100 of 600 in consensus and no place in this deployment",
-		"1922415 remembered them": "no drift: 5 validators are as wanted at height 100; others have validators in consensus, too",
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			s := settled(5)
-			s.c.UnmanagedValidators = []chain.SetMember{{Address: "X", Power: power}}
-			network.SetDrifted(s.n, true, "AsWanted", remedy.Text(stored))
-			r := drift.Find(s.n, s.c, s.o)
-			require.Empty(t, r.Differences)
-			require.Equal(t, 1, r.ExternalValidators)
-			require.Contains(t, r.Summary(), "ForeignValidator: ", "1922415 recognizes this code")
-		})
 	}
 }
 

@@ -145,14 +145,5 @@ func (f *finder) templateHasFailed(nodes roster.Ordinals) bool {
 	if guardswitch.DisabledByTest("failed-revisions") {
 		return false
 	}
-	if rollout.NewPlanner(f.vnet, f.observed.NodeStates).HasFailedTemplate(nodes...) {
-		return true
-	}
-	// Earlier releases recorded a failed template only in the last operation.
-	if !f.lastFailed(operation.Roll, fault.TimedOut) {
-		return false
-	}
-	recorded, err := plan.FromStatus(f.vnet.Status.LastOperation)
-	return err == nil && recorded.RollingRestart != nil &&
-		recorded.RollingRestart.TemplatesHash == f.observed.NodeStates.TemplatesHash(recorded.RollingRestart.Ordinals)
+	return rollout.NewPlanner(f.vnet, f.observed.NodeStates).HasFailedTemplate(nodes...) || f.lastRollHasFailed()
 }

@@ -15,6 +15,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/rollcall-dev/rollcall/internal/yamltext"
+
 	utiljson "k8s.io/apimachinery/pkg/util/json"
 	"sigs.k8s.io/yaml"
 
@@ -177,8 +179,8 @@ func Parse(content []byte, source string) (*Document, error) {
 	invalid := func(format string, args ...any) *fault.Error {
 		return fault.New(fault.Config, "read backup %s: %w", source, fmt.Errorf(format, args...))
 	}
-	if len(content) > MaxSize {
-		return nil, invalid("the document exceeds the limit of %d bytes", MaxSize)
+	if _, err := yamltext.Decode(content, MaxSize); err != nil { // it limits what aliases and nesting can cost below
+		return nil, invalid("invalid YAML: %w", err)
 	}
 	var header struct {
 		APIVersion string `json:"apiVersion"`

@@ -88,7 +88,11 @@ func encrypt(data secretData, publicKeys []string) (*Keys, error) {
 
 // decrypt decrypts the Secrets with the content of an age identity file. Errors never include that content.
 func (k *Keys) decrypt(identity string) (secretData, error) {
-	identities, err := age.ParseIdentities(strings.NewReader(identity))
+	var trimmed strings.Builder // age rejects a space around a key
+	for line := range strings.Lines(identity) {
+		trimmed.WriteString(strings.TrimSpace(line) + "\n")
+	}
+	identities, err := age.ParseIdentities(strings.NewReader(trimmed.String()))
 	if err != nil {
 		return nil, fault.New(fault.Config, "decrypt the backup's keys: the identity is not an age key file").
 			WithAdvice("specify the file that age-keygen created")

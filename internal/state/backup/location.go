@@ -4,10 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/rollcall-dev/rollcall/internal/textfile"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -156,7 +157,7 @@ func (p Location) Read(ctx context.Context, clients *kube.Clients) ([]byte, erro
 		defer f.Close() //nolint:errcheck // only read
 		input = f
 	}
-	content, err := io.ReadAll(io.LimitReader(input, MaxSize+1))
+	content, err := textfile.Read(input, MaxSize)
 	if err != nil {
 		return nil, fault.New(fault.Config, "read backup: %w", err)
 	}

@@ -102,7 +102,7 @@ func (l *Lock) recordEvent(ctx context.Context, message string) {
 			Regarding: corev1.ObjectReference{
 				APIVersion: v1alpha1.GroupVersion.String(), Kind: v1alpha1.LockKind.Kind, Name: l.name, Namespace: cluster.clients.Namespace,
 			},
-			Type: corev1.EventTypeWarning, Reason: "ForceUnlocked", Action: "force-unlock", Note: message,
+			Type: corev1.EventTypeWarning, Reason: v1alpha1.EventForceUnlocked, Action: "force-unlock", Note: message,
 		}, l.wallClock())
 		if err == nil {
 			return

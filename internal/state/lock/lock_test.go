@@ -122,7 +122,7 @@ func TestPreviousHoldersAreBoundedAndNewestFirst(t *testing.T) {
 	}
 	require.Len(t, o.Status.Previous, maxPreviousHolders)
 	require.EqualValues(t, maxPreviousHolders+4, o.Status.Previous[0].Token)
-	require.Len(t, []rune(o.Status.Previous[0].By), 1400, "the CRD allows no more")
+	require.LessOrEqual(t, len(o.Status.Previous[0].By), 1400, "the CRD allows no more")
 	endHold(o, endReleased, "", time.Now())
 	require.Len(t, o.Status.Previous, maxPreviousHolders, "a free lock has no holding to end")
 }

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/rollcall-dev/rollcall/internal/textfile"
+
 	"github.com/sethvargo/go-retry"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -243,6 +245,13 @@ func decode(u *unstructured.Unstructured) (*v1alpha1.DeploymentLock, error) {
 	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, o); err != nil {
 		return nil, fault.New(fault.Unexpected, "read lock %s: %w", u.GetName(), err)
 	}
+	if holder := o.Spec.Holder; holder != nil { // this text is printed, and any client may have written it
+		holder.User, holder.Reason = textfile.Line(holder.User), textfile.Line(holder.Reason)
+	}
+	for i := range o.Status.Previous {
+		previous := &o.Status.Previous[i]
+		previous.User, previous.By = textfile.Line(previous.User), textfile.Line(previous.By)
+	}
 	return o, nil
 }
 
@@ -273,21 +282,13 @@ func endHold(object *v1alpha1.DeploymentLock, ending, endedBy string, at time.Ti
 	previous := v1alpha1.PreviousHolder{
 		// Token is the lock's fencing token, a number that rises with each acquisition.
 		Holder: *object.Spec.Holder, Token: object.Spec.Token, AcquiredAt: object.Spec.AcquiredAt,
-		EndedAt: &now, Ending: ending, By: truncate(endedBy, maxEndedByLength),
+		EndedAt: &now, Ending: ending, By: fault.TruncateMiddle(endedBy, maxEndedByLength),
 	}
 	object.Status.Previous = slices.Insert(object.Status.Previous, 0, previous)
 	if len(object.Status.Previous) > maxPreviousHolders {
 		object.Status.Previous = object.Status.Previous[:maxPreviousHolders]
 	}
 	object.Spec.Holder, object.Spec.AcquiredAt, object.Spec.RenewedAt, object.Spec.Renewals = nil, nil, nil, 0
-}
-
-func truncate(s string, maxRunes int) string {
-	runes := []rune(s)
-	if len(runes) > maxRunes {
-		return string(runes[:maxRunes-1]) + "…"
-	}
-	return s
 }
 
 // isHeldBy reports whether the run with the UID holds the lock object with the token.

@@ -63,9 +63,8 @@ func indexOfNewestAttempt(n *v1alpha1.ValidatorNetwork, operation string) int {
 	return slices.IndexFunc(n.Status.Attempts, func(a v1alpha1.Attempt) bool { return a.Operation == operation })
 }
 
-// attemptFromHistory reconstructs an entry from the operation history. If the CRD of an earlier release is installed,
-// the API server drops the unknown field status.attempts. Without this function, every run would look like the first,
-// and a failing repair would be repeated without a delay.
+// attemptFromHistory reconstructs an entry from the operation history. It serves the failures
+// that status.attempts does not count, such as those after ResetAttempts.
 func attemptFromHistory(n *v1alpha1.ValidatorNetwork, repair RepairID) v1alpha1.Attempt {
 	attempt := v1alpha1.Attempt{Operation: repair.Operation}
 	for _, op := range OperationsNewestFirst(n) {

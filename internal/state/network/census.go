@@ -153,9 +153,7 @@ func CensusChangesStatus(n *v1alpha1.ValidatorNetwork, observed *census.Census) 
 	if countersDiffer || !equality.Semantic.DeepEqual(oldStatus.Followers, newStatus.Followers) {
 		return true
 	}
-	// Compare ProvenRevisions (the StatefulSet revisions that are known to work) only if the field is stored. With an
-	// older CRD the API server drops the field, and each reconciliation would then see a change and write it again.
-	if len(oldStatus.ProvenRevisions) > 0 && !maps.Equal(oldStatus.ProvenRevisions, newStatus.ProvenRevisions) {
+	if !maps.Equal(oldStatus.ProvenRevisions, newStatus.ProvenRevisions) {
 		return true
 	}
 	for _, oldEntry := range oldStatus.Roster {

@@ -15,13 +15,12 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-func TestDiedRecognizesTheCodeAndTheReleasedText(t *testing.T) {
+func TestDiedRecognizesTheCode(t *testing.T) {
 	t.Parallel()
 	for message, died := range map[string]bool{
-		"RunDied: any wording":                      true,
-		"the run ended without a word in step roll": true, // stored by 1922415
-		"refused: RunDied: an earlier operation":    false,
-		"":                                          false,
+		"RunDied: any wording":                   true,
+		"refused: RunDied: an earlier operation": false,
+		"":                                       false,
 	} {
 		require.Equal(t, died, HasRunDied(&v1alpha1.Operation{Phase: v1alpha1.OperationFailed, Message: message}), message)
 		require.False(t, HasRunDied(&v1alpha1.Operation{Phase: v1alpha1.OperationSucceeded, Message: message}), message)

@@ -247,7 +247,7 @@ func TestAMemberWhoseCRDLacksAFieldDoesNotDropIt(t *testing.T) {
 	})
 	_, err := st.Sync(t.Context())
 	require.Equal(t, fault.Config, fault.CodeOf(err), "%v", err)
-	require.ErrorContains(t, err, `is outdated: unknown field "spec.later"`)
+	require.ErrorContains(t, err, "is older than this version of Rollcall")
 }
 
 func TestAnAnnotationInOneMemberAppliesInAll(t *testing.T) {

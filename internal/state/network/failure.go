@@ -23,23 +23,11 @@ func RecordFailureSubject(n *v1alpha1.ValidatorNetwork, subject fault.Subject) {
 	failure.Validators = subject.Validators[:min(len(subject.Validators), maxFailedValidators)]
 }
 
-// failureOf returns an operation's failure details. It returns nil in two cases:
-//   - The details are missing, as with an older CRD that lacks the field.
-//   - The details belong to an earlier operation, because an older Rollcall release has started this operation
-//     without clearing them. They then have a different fencing token (the number of a lock acquisition) than the
-//     operation.
-func failureOf(op v1alpha1.Operation) *v1alpha1.Failure {
-	if op.Failure == nil || op.Failure.Token != op.Token {
-		return nil
-	}
-	return op.Failure
-}
-
 // FailedBecauseOf reports whether an operation has failed because of a validator. name is the validator's name. If the
 // operation has no failure details, its message is searched for displayName, which is the name as messages print it,
 // such as "validator alice".
 func FailedBecauseOf(op v1alpha1.Operation, name, displayName string) bool {
-	if failure := failureOf(op); failure != nil {
+	if failure := op.Failure; failure != nil {
 		return slices.Contains(failure.Validators, name)
 	}
 	return strings.Contains(" "+strings.ReplaceAll(op.Message, ",", " "), " "+displayName+" ")

@@ -295,7 +295,7 @@ func TestEventsAreValidAndAboutTheNetwork(t *testing.T) {
 	require.Equal(t, "stake", byReason["Staked"].Action)
 	require.Equal(t, "Warning", byReason["Refused"].Type)
 	require.LessOrEqual(t, len(byReason["Refused"].Note), 1024)
-	require.Regexp(t, `^€+ \.\.\.$`, byReason["Refused"].Note)
+	require.Regexp(t, `^€+ \.\.\. €+$`, byReason["Refused"].Note)
 }
 
 // otherVersion is a site whose API server knows a string field more per path.

@@ -294,9 +294,8 @@ func lastAcceptedCount(n *v1alpha1.ValidatorNetwork, inputs CountInputs) int32 {
 		// The ValidatorNetwork was deleted and recreated. Its manifest may be old, so keep the running count.
 		return max(inputs.RunningValidators, n.Spec.Safety.MinValidators)
 	case managedBefore && !isSetDeliberately(fieldmanager.Writers(n.ManagedFields, "spec", "validators")):
-		// An earlier Rollcall release has managed the network. That release stored the accepted count in
-		// spec.validators, and did not write status.wanted. A manifest has overwritten spec.validators in the meantime,
-		// so only the history of operations still has the accepted count.
+		// An operation has run, but status.wanted is not set. A manifest may have overwritten spec.validators since, so
+		// only the history of operations still has the accepted count.
 		if previous := acceptedCountFromHistory(n, inputs.RunningValidators); previous > 0 {
 			return previous
 		}

@@ -36,7 +36,7 @@ func MembershipOf(layout roster.Layout, members roster.Ordinals) Membership {
 }
 
 // inferMembers gives status.members as many names as status.wanted, if that needs no plan. That is so in three cases:
-//   - An earlier Rollcall release has recorded the members in another form, which roster.Members reads.
+//   - roster.Members has derived the members from the roster.
 //   - There are no members yet, and the staked validators are exactly those with the lowest ordinals.
 //   - A user has changed the count to match the stakes on the chain.
 func inferMembers(n *v1alpha1.ValidatorNetwork) (changed bool) {

@@ -76,13 +76,8 @@ func beginOperation(n *v1alpha1.ValidatorNetwork, op v1alpha1.Operation, canBeRe
 	setCondition(n, v1alpha1.ConditionStalled, false, v1alpha1.ReasonOperation, op.Type+" is running")
 }
 
-// ReasonRunDied is the code that starts the message of an operation whose run reported no result. It is part of the
-// message and not a separate field, for two reasons: an older CRD would prune the field, and an older Rollcall binary
-// would leave the field's value in place for the next operation.
+// ReasonRunDied is the code that starts the message of an operation whose run reported no result.
 const ReasonRunDied = v1alpha1.ReasonRunDied
-
-// legacyDiedPrefix starts the message that older Rollcall releases stored for a run that reported no result.
-const legacyDiedPrefix = "the run ended without a word in step "
 
 func diedMessage(step string) remedy.Advice {
 	return remedy.New("%s: the run ended unexpectedly in step %s; %s", ReasonRunDied, step, remedy.RunCommandAgain)
@@ -101,8 +96,7 @@ func HasRunDied(op *v1alpha1.Operation) bool {
 	if op == nil {
 		return false
 	}
-	abandoned := strings.HasPrefix(op.Message, ReasonRunDied+": ") || strings.HasPrefix(op.Message, legacyDiedPrefix) ||
-		strings.HasPrefix(op.Message, v1alpha1.ReasonClusterUnknown+": ")
+	abandoned := strings.HasPrefix(op.Message, ReasonRunDied+": ") || strings.HasPrefix(op.Message, v1alpha1.ReasonClusterUnknown+": ")
 	return op.Phase == v1alpha1.OperationRunning || op.Phase == v1alpha1.OperationFailed && abandoned
 }
 
@@ -142,7 +136,7 @@ func truncateHistory(history []v1alpha1.Operation) []v1alpha1.Operation {
 // repeatsRefusal reports whether two runs have made the same request, and the step "plan" has refused both.
 func repeatsRefusal(a, b v1alpha1.Operation) bool {
 	refused := func(op v1alpha1.Operation) bool {
-		failure := failureOf(op)
+		failure := op.Failure
 		return op.Step == "plan" && failure != nil && failure.Reason == fault.Refused.String()
 	}
 	sameRequest := a.Type == b.Type && a.Validators == b.Validators && a.User == b.User

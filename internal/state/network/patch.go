@@ -18,20 +18,13 @@ import (
 
 // sendPatch sends a merge patch for the ValidatorNetwork to one Kubernetes cluster, and stores the response in target.
 func (s *Store) sendPatch(ctx context.Context, target *replica, patch []byte, subresources ...string) error {
-	options := metav1.PatchOptions{FieldManager: fieldManager}
-	if target.nextStamp != "" && len(subresources) == 0 {
-		// target.nextStamp is set only if the spec is replicated to several clusters. An older CRD in this cluster
-		// could silently prune a field. The stored spec would then differ from the stamp, the annotation that records
-		// what Rollcall has written, and the next read would mistake that difference for a user's edit. Strict
-		// validation makes the patch fail instead.
-		options.FieldValidation = metav1.FieldValidationStrict
-	}
+	// Without strict validation, an outdated CRD would silently drop the fields that it lacks.
+	options := metav1.PatchOptions{FieldManager: fieldManager, FieldValidation: metav1.FieldValidationStrict}
 	object, err := s.patchWithRetry(ctx, target, patch, options, subresources...)
 	switch {
-	case err != nil && strings.Contains(err.Error(), "strict decoding error"):
-		_, fields, _ := strings.Cut(err.Error(), "strict decoding error")
-		return fault.New(fault.Config, "patch network %s: the CRD %s is outdated%s", s.name, resource, fields).
-			WithAdvice("update the CRDs: %s", remedy.UpdateCRDs().InCluster(target.cluster))
+	case err != nil && (strings.Contains(err.Error(), "strict decoding error") || strings.Contains(err.Error(), "status.crdRevision: Invalid")):
+		return fault.New(fault.Config, "the CRD %s is older than this version of Rollcall", resource).
+			WithAdvice("update the CRDs: %s", remedy.ForceCRDs().InCluster(target.cluster))
 	case apierrors.IsConflict(err):
 		return err
 	case err != nil:

@@ -103,7 +103,7 @@ func RestoreStalledCondition(n *v1alpha1.ValidatorNetwork) {
 		return
 	}
 	op, layout := n.Status.History[i], roster.LayoutOf(n)
-	failure := failureOf(op)
+	failure := op.Failure
 	if failure == nil || op.FinishedAt == nil || ready.LastTransitionTime.After(op.FinishedAt.Add(maxReadyLag)) {
 		return
 	}

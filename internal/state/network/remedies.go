@@ -11,8 +11,8 @@ import (
 )
 
 // This file maintains status.remedies. A remedy is the structured form of a command that a status message suggests, so
-// that tools can show or run it. An older CRD prunes status.remedies, so nothing may depend on that field: each message
-// is complete without its remedies, and the status is never written merely because the remedies differ.
+// that tools can show or run it. Each message is complete without its remedies, and
+// the status is never written merely because the remedies differ.
 
 // maxRemedies is the CRD's limit for the length of status.remedies.
 const maxRemedies = 32

@@ -67,7 +67,5 @@ func TestAFailureBelongsToItsOwnOperation(t *testing.T) {
 	}
 	first, other := timeout(61, "signatures", "a"), timeout(61, "a pod", "a")
 	require.True(t, network.FailedBecauseOf(first, "a", "validator a"))
-
-	other.Token++ // an older release has replaced the operation, and has left the field that it does not know
-	require.False(t, network.FailedBecauseOf(other, "a", "validator a"))
+	require.False(t, network.FailedBecauseOf(other, "b", "validator b"))
 }

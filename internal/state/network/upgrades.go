@@ -42,14 +42,6 @@ func (s *Store) SetUpgradeEntry(ctx context.Context, entry v1alpha1.UpgradeSpec)
 	if fault.HasCode(err, fault.LockLost) {
 		return nil, fault.New(fault.Transient, "another run started while spec.upgrades was written")
 	}
-	if err == nil && UpgradeEntry(n, entry.Name) == nil { // the API server prunes unknown fields
-		return nil, fault.New(fault.Config, "the ValidatorNetwork CRD has no field spec.upgrades").
-			WithAdvice("update the CRDs: %s", remedy.UpdateCRDs())
-	}
-	if err == nil && UpgradeEntry(n, entry.Name).HaltHeight != entry.HaltHeight {
-		return nil, fault.New(fault.Config, "the ValidatorNetwork CRD has no field spec.upgrades.haltHeight").
-			WithAdvice("update the CRDs: %s", remedy.UpdateCRDs())
-	}
 	return n, err
 }
 

@@ -6,8 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/agnivade/levenshtein"
+
 	"github.com/rollcall-dev/rollcall/internal/operation"
-	"github.com/rollcall-dev/rollcall/internal/spelling"
 )
 
 // separators removes the characters in which the spellings of a name differ, as in dryRun, dry-run and DRY_RUN.
@@ -17,7 +18,7 @@ var separators = strings.NewReplacer("-", "", "_", "", ".", "")
 func normalize(name string) string { return separators.Replace(strings.ToLower(name)) }
 
 // distance returns the edit distance between two names, after normalizing both.
-func distance(a, b string) int { return spelling.Distance(normalize(a), normalize(b)) }
+func distance(a, b string) int { return levenshtein.ComputeDistance(normalize(a), normalize(b)) }
 
 // maxDryRunTypos is the number of wrong letters with which a name still resembles dryRun. Two swapped letters count twice.
 const maxDryRunTypos = 2

@@ -18,6 +18,10 @@ import (
 // read.
 const pollInterval = 50 * time.Millisecond
 
+// StartLimit is how long the containers of a pod wait for a step to start. Argo does not end the pod if a step is killed
+// before it has registered.
+const StartLimit = time.Minute
+
 // Print prints the log as text until the steps have ended. steps must be in
 // execution order, and must not be empty. After ctx has ended, Print waits only for the steps that have started.
 func (d Dir) Print(ctx context.Context, out io.Writer, steps []string) error {
@@ -33,9 +37,13 @@ func (d Dir) Print(ctx context.Context, out io.Writer, steps []string) error {
 // copyLog copies the log to w until no step can add to it. That is the case once lastStep has started and no step is
 // running. No other step can start afterwards, because lastStep waits for all the others before it ends.
 func (d Dir) copyLog(ctx context.Context, w io.Writer, lastStep string) error {
-	for ; ; time.Sleep(pollInterval) {
+	for lastActive := time.Now(); ; time.Sleep(pollInterval) {
 		_, err := os.Stat(d.path(stepPrefix + lastStep))
-		ended := (err == nil || ctx.Err() != nil) && d.noStepIsRunning()
+		isIdle := d.noStepIsRunning()
+		if !isIdle {
+			lastActive = time.Now()
+		}
+		ended := isIdle && (err == nil || ctx.Err() != nil || time.Since(lastActive) > StartLimit)
 		text, err := d.drainLog()
 		if len(text) > 0 && err == nil {
 			_, err = w.Write(text)

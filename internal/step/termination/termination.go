@@ -155,8 +155,8 @@ func Decode(text string) (m Message, ok bool) {
 	return m, err == nil
 }
 
-// Report splits the text into what failed, the cause and the advice. For a message that an earlier Rollcall release has
-// written, the whole text counts as what failed.
+// Report splits the text into what failed, the cause and the advice. Without a summary, the whole
+// text counts as what failed.
 func (m Message) Report() fault.Report {
 	report := fault.Report{Summary: m.withoutAdvice(), Next: m.Next, Commands: m.Commands}
 	if cause, ok := strings.CutPrefix(report.Summary, m.Summary+": "); ok && m.Summary != "" {

@@ -935,6 +935,13 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              crdRevision:
+                description: |-
+                  CRDRevision is the revision of the CRDs that the last run needed. Each run writes it first, so an outdated
+                  CRD stops the run before any change.
+                format: int32
+                maximum: 7
+                type: integer
               failedRevisions:
                 description: |-
                   FailedRevisions are the StatefulSet revisions with which a validator did not sign, newest

@@ -2,12 +2,12 @@
 # kube-state-metrics is optional. All rules are in one group, so that they are evaluated in order.
 groups:
   - name: rollcall
+    # The ranges of one minute must hold two evaluations, because Prometheus 3 excludes the first instant of a range.
+    interval: 30s
     rules:
-      # The network of each watcher. A watcher of an earlier release reports none.
+      # The network of each watcher.
       - record: rollcall:watcher
-        expr: >-
-          group by (namespace, instance, network) (rollcall_watch_info)
-          or on (namespace, instance) group by (namespace, instance) (rollcall_watch_leader)
+        expr: group by (namespace, instance, network) (rollcall_watch_info)
 
       # The namespaces that should have a watcher: its pod is a target, its Deployment exists, a network that it
       # has watched exists, or the user records rollcall:installed. The five minutes cover the replacement of a pod.
@@ -23,16 +23,39 @@ groups:
 
       # The metrics that the alerts read, with the name in the label metric. It adds the network, and drops the pod,
       # which would give an alert a new identity at each restart. One query reads them all, so they are of one scrape.
+      # It lists each name, because Google's managed Prometheus rejects a pattern on the name.
       - record: rollcall:state
         expr: >-
           max by (namespace, network, metric, validator, follower, witness, kind, type, reason, state, lock) (
-          label_replace(
-          {__name__=~"rollcall_(chain|consensus|validator|follower|witness|survive|drains|key|upgrade|run)_.+|rollcall_(condition|validators|watch_leader)"},
-          "metric", "$1", "__name__", "(.+)")
+          (
+          label_replace(rollcall_chain_block_interval_seconds, "metric", "rollcall_chain_block_interval_seconds", "", "")
+          or label_replace(rollcall_chain_halted, "metric", "rollcall_chain_halted", "", "")
+          or label_replace(rollcall_chain_idle, "metric", "rollcall_chain_idle", "", "")
+          or label_replace(rollcall_chain_last_block_age_seconds, "metric", "rollcall_chain_last_block_age_seconds", "", "")
+          or label_replace(rollcall_condition, "metric", "rollcall_condition", "", "")
+          or label_replace(rollcall_consensus_faults_tolerated, "metric", "rollcall_consensus_faults_tolerated", "", "")
+          or label_replace(rollcall_drains_wait_timestamp_seconds, "metric", "rollcall_drains_wait_timestamp_seconds", "", "")
+          or label_replace(rollcall_follower_up, "metric", "rollcall_follower_up", "", "")
+          or label_replace(rollcall_key_returned, "metric", "rollcall_key_returned", "", "")
+          or label_replace(rollcall_run_start_timestamp_seconds, "metric", "rollcall_run_start_timestamp_seconds", "", "")
+          or label_replace(rollcall_survive_met, "metric", "rollcall_survive_met", "", "")
+          or label_replace(rollcall_upgrade_unprepared, "metric", "rollcall_upgrade_unprepared", "", "")
+          or label_replace(rollcall_validator_blocks_until_jail, "metric", "rollcall_validator_blocks_until_jail", "", "")
+          or label_replace(rollcall_validator_jailed, "metric", "rollcall_validator_jailed", "", "")
+          or label_replace(rollcall_validator_lag_blocks, "metric", "rollcall_validator_lag_blocks", "", "")
+          or label_replace(rollcall_validator_missed_blocks, "metric", "rollcall_validator_missed_blocks", "", "")
+          or label_replace(rollcall_validator_node_stuck, "metric", "rollcall_validator_node_stuck", "", "")
+          or label_replace(rollcall_validator_signing, "metric", "rollcall_validator_signing", "", "")
+          or label_replace(rollcall_validators, "metric", "rollcall_validators", "", "")
+          or label_replace(rollcall_watch_leader, "metric", "rollcall_watch_leader", "", "")
+          or label_replace(rollcall_witness_up, "metric", "rollcall_witness_up", "", ""))
           * on (namespace, instance) group_left (network) rollcall:watcher
-          or label_replace(label_replace(
-          {__name__=~"rollcall_(network|lock)_.+"},
-          "metric", "$1", "__name__", "(.+)"), "namespace", "$1", "exported_namespace", "(.+)"))
+          or label_replace(
+          label_replace(rollcall_lock_acquired_timestamp_seconds, "metric", "rollcall_lock_acquired_timestamp_seconds", "", "")
+          or label_replace(rollcall_lock_token, "metric", "rollcall_lock_token", "", "")
+          or label_replace(rollcall_network_condition, "metric", "rollcall_network_condition", "", "")
+          or label_replace(rollcall_network_validators_jailed, "metric", "rollcall_network_validators_jailed", "", ""),
+          "namespace", "$1", "exported_namespace", "(.+)"))
 
       - record: rollcall:condition
         expr: max by (namespace, network, type, reason) (rollcall:state{metric=~"rollcall_condition|rollcall_network_condition"})
@@ -44,8 +67,7 @@ groups:
           or max by (namespace, network) (
           (rollcall:state{metric="rollcall_network_condition",type="Ready",reason=~"ChainHalted|ChainUnreachable"} == bool 0
           or rollcall:state{metric="rollcall_network_condition",type="Ready"} * 0)
-          unless on (namespace, network) last_over_time(rollcall:state{metric="rollcall_chain_halted"}[5m])
-          unless on (namespace) last_over_time(rollcall:state{metric="rollcall_chain_halted",network=""}[5m]))
+          unless on (namespace, network) last_over_time(rollcall:state{metric="rollcall_chain_halted"}[5m]))
 
       - record: rollcall:jailed
         expr: >-

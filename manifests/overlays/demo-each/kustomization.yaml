@@ -5,6 +5,7 @@ kind: Kustomization
 namespace: rollcall-demo
 resources:
   - network.yaml
+  - role.yaml
   - ../../base
 components:
   - ../../components/backup
@@ -24,21 +25,3 @@ patches:
     patch: |
       - {op: test, path: /rules/1/resources/0, value: statefulsets}
       - {op: replace, path: /rules/1/resourceNames, value: [validator-0-node, validator-1-node, validator-2-node, validator-3-node]}
-  # The pods that roll may restart.
-  - target: {kind: Role, name: rollcall}
-    patch: |
-      - op: add
-        path: /rules/-
-        value:
-          apiGroups: [""]
-          resources: [pods]
-          verbs: [delete]
-          resourceNames:
-            - validator-0-node-0
-            - validator-1-node-0
-            - validator-2-node-0
-            - validator-3-node-0
-            - validator-4-node-0
-            - validator-5-node-0
-            - validator-6-node-0
-            - validator-7-node-0

@@ -6,6 +6,7 @@ namespace: rollcall-demo
 resources:
   - namespace.yaml
   - network.yaml
+  - role.yaml
   - ../../base
 components:
   - ../../components/backup

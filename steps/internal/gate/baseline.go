@@ -56,17 +56,15 @@ func (b *Baselines) RecordReferenceBlock(ctx context.Context, endpoint chain.End
 	}
 }
 
-// RecordBaseline stores the baseline in restart.Before, unless that is already set or pod is nil. It also keeps a copy
-// of restart in memory, in the Gate (the object that stops and starts this run's pods), in case an older CRD prunes the
-// baseline from the status. dataHeight is a height that the node is known to have reached, or 0 if that is unknown.
-func (b *Baselines) RecordBaseline(ordinal int, restart *v1alpha1.Transition, pod *corev1.Pod, dataHeight int64) {
+// RecordBaseline stores the baseline in restart.Before, unless that is already set or pod is nil.
+// dataHeight is a height that the node is known to have reached, or 0 if that is unknown.
+func (b *Baselines) RecordBaseline(restart *v1alpha1.Transition, pod *corev1.Pod, dataHeight int64) {
 	if restart.Before == nil && pod != nil {
 		before := b.referenceBlock
 		before.DataHeight, before.PodCreated = dataHeight, new(pod.CreationTimestamp)
 		before.Image, before.ImageID = workload.NodeContainer(pod).Image, workload.ImageID(pod)
 		restart.Before = &before
 	}
-	b.gate.recordedTransitions[ordinal] = restart.DeepCopy()
 }
 
 // recordBaselineFromCensus calls RecordBaseline with the data of the gate's latest census. It records no baseline if
@@ -76,13 +74,12 @@ func (b *Baselines) recordBaselineFromCensus(ctx context.Context, ordinal int, r
 	getsOtherData := !transition.TraitsOf(restart).KeepsData() || restart.ToCluster != ""
 	if observed == nil || restart.Before != nil ||
 		getsOtherData || !OldPodStillExists(observed.NodeStates.ByOrdinal[ordinal], restart) {
-		b.RecordBaseline(ordinal, restart, nil, 0)
 		return
 	}
 	for _, source := range b.gate.session.DataSources(observed) {
 		b.RecordReferenceBlock(ctx, source.Endpoint, observed.Height)
 	}
-	b.RecordBaseline(ordinal, restart, observed.NodeStates.ByOrdinal[ordinal].Pod,
+	b.RecordBaseline(restart, observed.NodeStates.ByOrdinal[ordinal].Pod,
 		b.gate.NodeStatuses(ctx, observed, roster.Ordinals{ordinal})[ordinal].Height)
 }
 

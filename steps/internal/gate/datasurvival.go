@@ -169,7 +169,6 @@ func (b *Baselines) reportLoss(ctx context.Context, ordinal int, record v1alpha1
 	if err != nil {
 		return err
 	}
-	b.gate.recordedTransitions[ordinal] = restart
 	session.RecordEvent(ctx, network.EventWarning, v1alpha1.EventDataLost, loss.Error())
 	if accepted {
 		session.Warn(fault.Message(loss))

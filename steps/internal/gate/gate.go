@@ -28,10 +28,8 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
-	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -57,9 +55,6 @@ type Gate struct {
 
 	slowestRestart    time.Duration // the longest downtime of a completed restart, if it was longer than expected
 	deadlineExtension time.Duration // added to MaxCheckAge if the checks have expired before a slow API server deleted the pod
-	// recordedTransitions holds the transitions that this run has recorded, including fields that an older CRD
-	// prunes.
-	recordedTransitions map[int]*v1alpha1.Transition
 	// imagesCheckedAt holds the time at which the images of each pod's successor were last found to be pullable.
 	imagesCheckedAt map[replacementKey]time.Time
 	// jailRefusals holds, for each pod, the refusal of the last jail check at which its validator was signing; nil if it passed.
@@ -68,12 +63,10 @@ type Gate struct {
 
 // New returns a gate for the restarts that the session's run begins.
 func New(s *step.Session, timeouts readiness.Timeouts) *Gate {
-	g := &Gate{session: s, Timeouts: timeouts, recordedTransitions: map[int]*v1alpha1.Transition{}, imagesCheckedAt: map[replacementKey]time.Time{}}
+	g := &Gate{session: s, Timeouts: timeouts, imagesCheckedAt: map[replacementKey]time.Time{}}
 	g.Baselines = &Baselines{gate: g, dataChecked: map[types.UID]bool{}, historyChecked: map[types.UID]bool{}}
 	return g
 }
-
-var updateCRDsAdvice = remedy.New("update the CRDs: %s", remedy.UpdateCRDs())
 
 // TakeCensus observes the pods and the chain, and stores the result in LastCensus. changingNodes are the nodes whose
 // restart is being verified. The census avoids them as a source for the chain's state, because they are not known to
@@ -108,38 +101,16 @@ func (g *Gate) BeginTransitions(ctx context.Context, transitions map[int]*v1alph
 	for _, ordinal := range slices.Sorted(maps.Keys(transitions)) {
 		g.Baselines.recordBaselineFromCensus(ctx, ordinal, transitions[ordinal])
 	}
-	err := g.UpdateStatus(ctx, func(n *v1alpha1.ValidatorNetwork) {
+	return g.UpdateStatus(ctx, func(n *v1alpha1.ValidatorNetwork) {
 		for ordinal, restart := range transitions {
 			network.SetTransition(n, ordinal, restart)
 		}
 	})
-	if err != nil {
-		return err
-	}
-	for ordinal, restart := range transitions {
-		// With an older CRD, the API server silently prunes the whole transition, or its field Pause.
-		if stored := g.PendingTransition(ordinal); stored == nil || stored.Pause != restart.Pause {
-			return fault.New(fault.Config,
-				"the ValidatorNetwork CRD lacks fields of status.roster.transition, so an interrupted restart could not be finished").
-				WithAdvice("%s", updateCRDsAdvice)
-		}
-		if restart.Before != nil && network.TransitionOf(g.session.Network, ordinal).Before == nil {
-			g.session.Warn(remedy.New(
-				"the ValidatorNetwork CRD lacks status.roster.transition.before, so only this run can compare %s with its previous pod; %s",
-				g.session.Layout.Name(ordinal), updateCRDsAdvice))
-		}
-	}
-	return nil
 }
 
-// PendingTransition returns a copy of a node's transition; nil if it has none. If the cluster has an older CRD, the API
-// server drops the fields Before and TrialSeconds. The function fills them in from this run's memory.
+// PendingTransition returns a copy of a node's transition; nil if it has none.
 func (g *Gate) PendingTransition(ordinal int) *v1alpha1.Transition {
-	restart := network.TransitionOf(g.session.Network, ordinal)
-	if recorded := g.recordedTransitions[ordinal]; restart != nil && recorded != nil && restart.Before == nil && restart.Pod == recorded.Pod {
-		restart.Before, restart.TrialSeconds = recorded.Before.DeepCopy(), recorded.TrialSeconds
-	}
-	return restart
+	return network.TransitionOf(g.session.Network, ordinal)
 }
 
 // EditTransitions changes the pending transitions of validators.
@@ -185,7 +156,7 @@ func (g *Gate) ApplyWorkloadChanges(ctx context.Context, updates []workload.Upda
 func ReportReverted(ctx context.Context, session *step.Session, nodeStates *workload.NodeStates, updates []workload.Update) {
 	for _, update := range updates {
 		if update.BaseRevision != "" {
-			session.RecordEvent(ctx, network.EventWarning, "TemplateReverted", rollout.RevertedChangeMessage(nodeStates, update.Ordinal, update.Image))
+			session.RecordEvent(ctx, network.EventWarning, v1alpha1.EventTemplateReverted, rollout.RevertedChangeMessage(nodeStates, update.Ordinal, update.Image))
 		}
 	}
 }

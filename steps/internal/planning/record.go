@@ -7,7 +7,6 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/plan"
-	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -59,7 +58,7 @@ func PrintAndRecord(ctx context.Context, session *step.Session, runPlan *plan.Pl
 		return step.Result{}, err
 	}
 	if !runPlan.Empty() {
-		session.RecordEvent(ctx, network.EventNormal, "Planned", result.Message)
+		session.RecordEvent(ctx, network.EventNormal, v1alpha1.EventPlanned, result.Message)
 	}
 	return result, nil
 }
@@ -97,11 +96,5 @@ func RecordPlan(ctx context.Context, session *step.Session, runPlan *plan.Plan) 
 		hasNewNodes := network.RecordChanged(vnet, session.Common.RunUID, changedNodes)
 		return network.RecordPlan(vnet, session.Common.RunUID, string(encoded)) || hasNewNodes
 	})
-	storesNoRollback := runPlan.RollingRestart != nil && runPlan.RollingRestart.NoRollback && len(runPlan.RollingRestart.Revisions) > 0
-	if err == nil && storesNoRollback && len(session.Network.Status.Rollouts) == 0 {
-		session.Warn(remedy.New(
-			"the ValidatorNetwork CRD lacks status.rollouts, so a later roll of this template needs --no-rollback again; update the CRDs: %s",
-			remedy.UpdateCRDs()))
-	}
 	return err
 }

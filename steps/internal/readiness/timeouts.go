@@ -19,7 +19,3 @@ type Timeouts struct {
 func (t Timeouts) StartLimit(vnet *v1alpha1.ValidatorNetwork) time.Duration {
 	return max(t.ReadyTimeout, 2*time.Duration(vnet.Spec.Safety.RestartSeconds)*time.Second)
 }
-
-// Patience is another name for Timeouts. The steps embed it in their Config, where the field's name is a released part
-// of the Go API.
-type Patience = Timeouts

@@ -44,7 +44,7 @@ func releaseExpired(ctx context.Context, s *step.Session, n *v1alpha1.ValidatorN
 				return state, err
 			}
 			holder := state.Info.Holder
-			s.RecordEvent(ctx, network.EventWarning, "LockExpired", fmt.Sprintf("%s %s on Kubernetes node %s did not renew the lock for %s, and is fenced",
+			s.RecordEvent(ctx, network.EventWarning, v1alpha1.EventLockExpired, fmt.Sprintf("%s %s on Kubernetes node %s did not renew the lock for %s, and is fenced",
 				holder.Run.Kind, holder.Run.Name, holder.Host, state.Info.TTL))
 		}
 	}

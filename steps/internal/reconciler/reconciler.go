@@ -117,7 +117,7 @@ func ReconcileOnce(ctx context.Context, s *step.Session, opts Options, runOperat
 // detectDrift compares the network with its desired state, and reports the differences. If they need a repair, the Ending
 // of the outcome is empty.
 func detectDrift(ctx context.Context, s *step.Session, opts Options) (outcome Outcome, err error) {
-	lockBefore, err := releaseDeadLock(ctx, s, opts, &outcome)
+	lockBefore, err := releaseDeadLock(ctx, s, &outcome)
 	if err != nil {
 		return outcome, err
 	}
@@ -195,7 +195,7 @@ func readDelegations(ctx context.Context, s *step.Session, observed *census.Cens
 
 // releaseDeadLock releases the lock of a run that has ended or stopped renewing it, and returns the
 // lock's state.
-func releaseDeadLock(ctx context.Context, s *step.Session, opts Options, outcome *Outcome) (state lock.HolderState, err error) {
+func releaseDeadLock(ctx context.Context, s *step.Session, outcome *Outcome) (state lock.HolderState, err error) {
 	n, err := s.Store.Get(ctx)
 	if err != nil {
 		return state, err

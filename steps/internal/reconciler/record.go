@@ -62,9 +62,9 @@ func recordDrift(ctx context.Context, s *step.Session, observed *census.Census, 
 		return nil
 	}
 	if drifted {
-		s.RecordEvent(ctx, network.EventWarning, "Drifted", report.Summary())
+		s.RecordEvent(ctx, network.EventWarning, v1alpha1.EventDrifted, report.Summary())
 	} else if network.KeyReturned(n) == "" { // do not report a good state while a forbidden copy of a consensus key exists
-		s.RecordEvent(ctx, network.EventNormal, "AsWanted", report.Summary())
+		s.RecordEvent(ctx, network.EventNormal, v1alpha1.EventAsWanted, report.Summary())
 	}
 	return nil
 }

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
@@ -76,7 +78,7 @@ func runRepair(ctx context.Context, s *step.Session, settings Settings, runOpera
 		return nil
 	case errors.Is(err, errNotStarted), runs.IsNoController(err) && ctx.Err() == nil:
 		if runs.IsNoController(err) {
-			s.RecordEvent(ctx, network.EventWarning, "NoController", err.Error())
+			s.RecordEvent(ctx, network.EventWarning, v1alpha1.EventNoController, err.Error())
 		}
 		// The Workflow exists, and may still start later. Normally it is safe to run the repair in this process anyway:
 		// that raises the fencing token, so the late Workflow is refused. But a Workflow with the token 0 skips that
@@ -105,7 +107,7 @@ func submitAndFollow(ctx context.Context, s *step.Session, runner runs.Runner, r
 		s.Log.Info("another reconciliation has already submitted the workflow", "workflow", submitted.Name)
 	} else {
 		s.Log.Info("submitted a workflow", "workflow", submitted.Name, "repair", description, "reason", req.Parameters[operation.ParamReason])
-		s.RecordEvent(ctx, network.EventNormal, "Repairing", fmt.Sprintf("%s: submitted %s", description, submitted))
+		s.RecordEvent(ctx, network.EventNormal, v1alpha1.EventRepairing, fmt.Sprintf("%s: submitted %s", description, submitted))
 	}
 	logPhase := func(phase, progress string) {
 		s.Log.Info("waiting: repair", "workflow", submitted.Name, "phase", phase, "progress", progress)
@@ -163,7 +165,7 @@ func formatAfterToken(token int64) string {
 func repairInProcess(
 	ctx context.Context, s *step.Session, settings Settings, runOperation OperationRunner, token int64, description, reason string, outcome *Outcome,
 ) error {
-	s.RecordEvent(ctx, network.EventNormal, "Repairing", description+": running in the reconcile process")
+	s.RecordEvent(ctx, network.EventNormal, v1alpha1.EventRepairing, description+": running in the reconcile process")
 	chosen := outcome.Report.Repair
 	repairSession := *s
 	repairSession.Common.Repair = true

@@ -61,7 +61,7 @@ func (r *Runner) RestoreRevision(ctx context.Context, ordinal int) error {
 	if err != nil {
 		return err
 	}
-	r.session.RecordEvent(ctx, network.EventWarning, "RevisionRestored",
+	r.session.RecordEvent(ctx, network.EventWarning, v1alpha1.EventRevisionRestored,
 		remedy.New("%s was rolled back: its new pod got a pod template that was edited during the %s; deploy that template with: %s",
 			r.session.Layout.Name(ordinal), transition.TraitsOf(r.PendingTransition(ordinal)).Noun, remedy.Roll()).String())
 	return r.EditTransitions(ctx, roster.Ordinals{ordinal}, func(record *v1alpha1.Transition) {

@@ -128,7 +128,7 @@ func (r *Runner) Reconnect(
 		return note + ", and is restarted once DNS caches have expired"
 	}
 	podActions.Restart = r.redialFunc(nodeStates, chosen, func() {
-		r.session.RecordEvent(ctx, network.EventWarning, "Reconnecting",
+		r.session.RecordEvent(ctx, network.EventWarning, v1alpha1.EventReconnecting,
 			r.session.Layout.Name(chosen)+" has no connection to the other validators, and is restarted so that it resolves its peers' names again")
 	})
 	return note

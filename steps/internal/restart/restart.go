@@ -243,7 +243,7 @@ func (r *Runner) CompleteTransitions(ctx context.Context, ordinals roster.Ordina
 		if slices.ContainsFunc(ordinals, r.isOutsideConsensusSet) {
 			result = " restarted"
 		}
-		r.session.RecordEvent(ctx, network.EventNormal, "Restarted", r.JoinNames(ordinals)+result)
+		r.session.RecordEvent(ctx, network.EventNormal, v1alpha1.EventRestarted, r.JoinNames(ordinals)+result)
 	}
 	return err
 }

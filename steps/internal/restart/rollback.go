@@ -112,11 +112,11 @@ func (r *Runner) RollBack(ctx context.Context, nodeStates *workload.NodeStates, 
 		return err
 	}
 	if errors.Is(cause, errUnscheduled) {
-		r.session.RecordEvent(ctx, network.EventWarning, "Unscheduled", names+" keeps its previous revision: "+step.ErrorLine(cause))
+		r.session.RecordEvent(ctx, network.EventWarning, v1alpha1.EventUnscheduled, names+" keeps its previous revision: "+step.ErrorLine(cause))
 		return fault.New(fault.TimedOut, "%s %w before the pod template was tried: %w", names, ErrRolledBack, cause).
 			WithAdvice("check that the pods can be scheduled, then run: %s%s", remedy.Roll(), r.unjailAdvice(ordinals))
 	}
-	r.session.RecordEvent(ctx, network.EventWarning, "PutBack", names+" was rolled back: "+step.ErrorLine(cause))
+	r.session.RecordEvent(ctx, network.EventWarning, v1alpha1.EventPutBack, names+" was rolled back: "+step.ErrorLine(cause))
 	advice := remedy.New("%s, then run: %s", remedy.FixTemplate.WithText("fix the pod template"), remedy.Roll())
 	if dataAdvice := r.Baselines.AdviceFor(cause); !dataAdvice.IsEmpty() {
 		advice = remedy.New("%s; to continue afterwards, run: %s", dataAdvice, remedy.Roll())

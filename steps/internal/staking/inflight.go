@@ -84,7 +84,7 @@ func removeSettledTx(ctx context.Context, session *step.Session, ordinal int, re
 		return err
 	}
 	session.Network.Status.Roster = vnet.Status.Roster
-	session.RecordEvent(ctx, network.EventNormal, "TransactionSettled", fmt.Sprintf("%s of an earlier run: %s", describeTx(session, ordinal, tx), result.State))
+	session.RecordEvent(ctx, network.EventNormal, v1alpha1.EventTransactionSettled, fmt.Sprintf("%s of an earlier run: %s", describeTx(session, ordinal, tx), result.State))
 	return nil
 }
 

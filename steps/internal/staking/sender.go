@@ -9,9 +9,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/guardswitch"
-	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -119,25 +117,16 @@ func (sender *Sender) recordTx(ctx context.Context, ordinal int, tx *v1alpha1.In
 	return write.err
 }
 
-// write stores txs in status.roster, and verifies that the API server has kept them.
+// write stores txs in status.roster.
 func (sender *Sender) write(ctx context.Context, txs map[int]*v1alpha1.InFlightTx) error {
 	// The write carries the lock's fencing token, so it is rejected if a later holder of the lock has already written.
-	vnet, err := sender.session.Store.UpdateStatus(ctx, sender.session.LockHold.Token(), func(vnet *v1alpha1.ValidatorNetwork) bool {
+	_, err := sender.session.Store.UpdateStatus(ctx, sender.session.LockHold.Token(), func(vnet *v1alpha1.ValidatorNetwork) bool {
 		for ordinal, tx := range txs {
 			network.SetInFlightTx(vnet, ordinal, sender.session.Layout.Cluster(ordinal), tx)
 		}
 		return true
 	})
-	if err != nil {
-		return err
-	}
-	for ordinal := range txs {
-		if network.InFlightTxOf(vnet, ordinal) == nil { // the API server drops a field that an outdated CRD lacks
-			return fault.New(fault.Config, "the ValidatorNetwork CRD has no field status.roster.inFlight, so no later run could wait for the transaction").
-				WithAdvice("update the CRDs: %s", remedy.UpdateCRDs())
-		}
-	}
-	return nil
+	return err
 }
 
 // Close removes the transactions whose outcome is known from status.roster, and refreshes the session's copy of that

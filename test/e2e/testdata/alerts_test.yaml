@@ -387,21 +387,6 @@ tests:
         exp_samples:
           - {labels: '{alertname="RollcallValidatorJailed",namespace="n",network="net"}', value: 11}
 
-  - name: a watcher of an earlier release raises its alerts once
-    interval: 1m
-    input_series:
-      - {series: 'rollcall_watch_leader{namespace="n",instance="a"}', values: 1x9}
-      - {series: 'rollcall_chain_halted{namespace="n",instance="a"}', values: 1x9}
-      - {series: 'rollcall_key_returned{namespace="n",instance="a"}', values: 1x9}
-      - {series: 'rollcall_network_condition{namespace="n",network="net",type="Ready",reason="ChainHalted"}', values: 0x9}
-      - {series: 'rollcall_network_condition{namespace="n",network="net",type="KeyReturned",reason="InSecret"}', values: 1x9}
-    promql_expr_test:
-      - eval_time: 9m
-        expr: *minutes
-        exp_samples:
-          - {labels: '{alertname="RollcallChainHalted",namespace="n"}', value: 8}
-          - {labels: '{alertname="RollcallKeyReturned",namespace="n",network="net"}', value: 10}
-
   - name: networks do not affect each other
     interval: 1m
     input_series:

@@ -30,6 +30,7 @@ type Options struct {
 	Manager     string
 	Subresource string
 	DryRun      bool
+	Strict      bool // an unknown field of a custom resource is an error
 
 	applied document // the configuration of a server-side apply
 }

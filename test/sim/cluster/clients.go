@@ -325,7 +325,7 @@ func (o objectClient) Update(ctx context.Context, u *unstructured.Unstructured, 
 
 // Patch implements dynamic.ResourceInterface.
 func (o objectClient) Patch(ctx context.Context, name string, kind types.PatchType, patch []byte, opts metav1.PatchOptions, subresources ...string) (*unstructured.Unstructured, error) {
-	options := Options{Manager: opts.FieldManager, DryRun: len(opts.DryRun) > 0}
+	options := Options{Manager: opts.FieldManager, DryRun: len(opts.DryRun) > 0, Strict: opts.FieldValidation == metav1.FieldValidationStrict}
 	if len(subresources) > 0 {
 		options.Subresource = subresources[0]
 	}

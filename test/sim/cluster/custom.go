@@ -113,7 +113,10 @@ func (d *definition) admit(old, o *unstructured.Unstructured, opts Options) erro
 			}
 		}
 	}
-	pruning.Prune(o.Object, d.schema, true)
+	unknown := pruning.PruneWithOptions(o.Object, d.schema, true, schema.UnknownFieldPathOptions{TrackUnknownFieldPaths: true})
+	if opts.Strict && len(unknown) > 0 {
+		return apierrors.NewBadRequest(fmt.Sprintf("strict decoding error: unknown field %q", unknown[0]))
+	}
 	defaulting.PruneNonNullableNullsWithoutDefaults(o.Object, d.schema)
 	defaulting.Default(o.Object, d.schema)
 	previous, _ := before.(document)

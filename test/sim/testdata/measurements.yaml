@@ -9,6 +9,3 @@ histories:
   firstSeed: 2027040000
   lastSeed: 2027041999
   # measured-failures.yaml has the seeds that failed.
-mutants:
-  commit: 63d5666b
-  seed: 2028

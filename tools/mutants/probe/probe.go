@@ -42,6 +42,14 @@ func Negate(id string, condition bool) bool { return choose(id, condition, !cond
 // Never is condition, mutated to false.
 func Never(id string, condition bool) bool { return choose(id, condition, false) }
 
+// Skip is effect(), mutated to a success without the effect.
+func Skip(id string, effect func() error) error {
+	if Selected(id) {
+		return nil
+	}
+	return effect()
+}
+
 // Less is a < b, mutated to a <= b.
 func Less[T cmp.Ordered](id string, a, b T) bool { return choose(id, a < b, a <= b) }
 

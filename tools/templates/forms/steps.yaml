@@ -131,8 +131,8 @@ expression: "!(lastRetry.message matches '^main: Error [(]exit code [1-8][)]: ')
 # The first field overrides Argo's default repository, and the second the controller's workflowDefaults.
 artifactRepositoryRef: {configMap: rollcall-artifacts, key: none}
 archiveLogs: false
-ttlStrategy:
-  secondsAfterCompletion: 86400
+# All three fields are set, because Argo would take a missing field from workflowDefaults.
+ttlStrategy: {secondsAfterCompletion: 86400, secondsAfterSuccess: 86400, secondsAfterFailure: 86400}
 workflowMetadata:
   labels:
     app.kubernetes.io/part-of: rollcall

@@ -24,10 +24,6 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/makegenesis"
 )
 
-// Annotation is the key of an annotation on the Secrets that add-candidate creates. Its value is the name of the new validator. A repeated
-// command recognizes the Secret by this annotation, and reuses its keys.
-const Annotation = roster.CandidateAnnotation
-
 // planKeys loads or generates the keys of each candidate, which is a new validator that a later scale-up will stake. Validators are identified
 // by their ordinal, their position in the order in which scale-ups add them.
 func (p *Plan) planKeys(ctx context.Context) error {
@@ -101,7 +97,7 @@ func (p *Plan) storedKeys(ctx context.Context, ordinal int) (data map[string][]b
 	case recorded != nil && chain.Status(recorded.State) == chain.Moved:
 		return nil, fault.New(fault.Config, "%s already exists, and its key has moved to another network", displayName).
 			WithAdvice("choose another name")
-	case found && secret.Annotations[Annotation] == name:
+	case found && secret.Annotations[roster.CandidateAnnotation] == name:
 		return secret.Data, nil
 	case recorded != nil && chain.Status(recorded.State).IsStaked():
 		return nil, fault.New(fault.Config, "%s already exists, and is staked", displayName).
@@ -170,7 +166,7 @@ func (p *Plan) readSecret(ctx context.Context, ordinal int, name string) (_ *cor
 
 // planSecret plans to create a Secret, with an annotation by which a repeated add-candidate recognizes it.
 func (p *Plan) planSecret(ordinal int, secret *corev1.Secret) {
-	metav1.SetMetaDataAnnotation(&secret.ObjectMeta, Annotation, p.layout.Name(ordinal))
+	metav1.SetMetaDataAnnotation(&secret.ObjectMeta, roster.CandidateAnnotation, p.layout.Name(ordinal))
 	cluster := p.layout.Cluster(ordinal)
 	p.addEffect(func(ctx context.Context) error {
 		c := p.session.Clients.ForCluster(cluster)

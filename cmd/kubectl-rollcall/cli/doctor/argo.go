@@ -26,7 +26,7 @@ func argoResource(name string) schema.GroupVersionResource {
 
 // checkArgo checks the WorkflowTemplates and the Argo controller. It also records in templatesByImage which image each template runs.
 func (e *examination) checkArgo(ctx context.Context, templatesByImage imageUsers) {
-	const check, asJobs = "workflow templates", "so operations run as Jobs (docs/guides/without-argo.md)"
+	const check, asJobs = "workflow templates", "so operations run as Jobs (docs/guides/run-operations.md)"
 	ns := e.session.Clients.Namespace
 	// Check for the resource and not only for the API group, because Argo CD serves the same group.
 	served, err := e.session.Clients.Kube.Discovery().ServerResourcesForGroupVersion(wfv1.SchemeGroupVersion.String())

@@ -42,8 +42,6 @@ func (e *examination) checkCRDs(ctx context.Context) bool {
 	switch unknownFields, err := crds.UnknownFields(ctx, e.session.Clients); {
 	case err != nil:
 		e.report(check, Unknown, "%s is served, but its schema cannot be read: %v", v1alpha1.GroupVersion, err)
-	case len(unknownFields) == 1 && unknownFields[0] == "ValidatorNetwork.status.block":
-		e.reportWithFix(check, Warning, fix, "the CRDs lack status.block, so a reset of the chain may go unnoticed")
 	case len(unknownFields) > 0:
 		e.reportWithFix(check, Failed, fix, "the CRDs are older than this plugin, and lack %s", fault.Truncate(strings.Join(unknownFields, ", "), 300))
 	default:

@@ -35,9 +35,8 @@ type Check struct {
 	Result  Result `json:"result"`
 	Message string `json:"message"`
 	Fix     string `json:"fix,omitempty"` // the advice that tells the user what to do
-	// Remedies are the commands in Message and Fix, in structured form; nil if there are none. The field is a pointer, because Check values
-	// could not be compared with == if it were a slice.
-	Remedies *[]remedy.Remedy `json:"remedies,omitempty"`
+	// Remedies are the commands in Message and Fix, in structured form; nil if there are none.
+	Remedies []remedy.Remedy `json:"remedies,omitempty"`
 
 	message, fix remedy.Advice // the sources from which Message and Fix are rendered
 }
@@ -45,10 +44,7 @@ type Check struct {
 // For returns the check with the user's connection flags, such as --context, added to the commands that it suggests.
 func (c Check) For(caller remedy.Caller) Check {
 	c.Message, c.Fix = caller.Render(c.message), caller.Render(c.fix)
-	c.Remedies = nil
-	if remedies := caller.Remedies(c.Name, remedy.Join("; ", c.message, c.fix)); len(remedies) > 0 {
-		c.Remedies = &remedies
-	}
+	c.Remedies = caller.Remedies(c.Name, remedy.Join("; ", c.message, c.fix))
 	return c
 }
 
@@ -125,7 +121,7 @@ func (e *examination) run(ctx context.Context, networkName string) {
 	if hasNetwork {
 		e.checkGenesis(ctx)
 		e.checkWorkloads(ctx)
-		e.checkManifests(ctx)
+		e.checkManifests()
 		e.checkGuards(ctx)
 		e.checkHazards(ctx)
 		e.checkUpgradeCoverage(ctx)

@@ -37,5 +37,5 @@ func TestARecentRestartOfAReadyPodIsAWarning(t *testing.T) {
 	require.Equal(t, Warning, c.Result)
 	require.Equal(t, "pod v-1 (restart count 1), container node exited 2: panic: nil map", c.Message)
 	require.Equal(t, "kubectl -n net logs v-1 -c node --previous --context test", c.Fix)
-	require.Equal(t, c.Fix, (*c.Remedies)[0].Line)
+	require.Equal(t, c.Fix, (c.Remedies)[0].Line)
 }

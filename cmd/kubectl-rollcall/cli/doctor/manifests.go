@@ -24,7 +24,7 @@ func (e *examination) sharedStatefulSet(ctx context.Context) *appsv1.StatefulSet
 }
 
 // checkManifests checks whether applying the user's manifests would overwrite the validator count that Rollcall has set.
-func (e *examination) checkManifests(ctx context.Context) {
+func (e *examination) checkManifests() {
 	const check = "manifests"
 	desired := network.ResolveDesiredCount(e.network, network.CountInputs{RunningValidators: e.network.Status.Validators})
 	switch {

@@ -13,7 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/operation"
 )
 
-// installationSelector is the label selector for the objects of Rollcall's installation. It also matches the objects of the first release.
+// installationSelector is the label selector for the objects of Rollcall's installation.
 const installationSelector = "app.kubernetes.io/part-of=rollcall"
 
 // imageUsers maps each image to the objects that run it, such as "CronJob verify".

@@ -17,7 +17,7 @@ func Suspects(observed *census.Census) (pods []*corev1.Pod) {
 		health := observed.Health(node)
 		queried := node.Node != nil || node.NodeErr != nil
 		notServing := queried && !observed.IsReadyAndSynced(node)
-		down := health.State == census.Down && NeedsAttention(health)
+		down := health.State == census.Down && health.NeedsAttention()
 		if !workload.IsReady(node.Pod) || notServing || down {
 			pods = append(pods, node.Pod)
 		}

@@ -70,6 +70,3 @@ func Census(ctx context.Context, s *step.Session, n *v1alpha1.ValidatorNetwork) 
 	collector.RefreshKeyMismatches(ctx, observed, observed.Ordinals())
 	return observed, nil
 }
-
-// NeedsAttention reports whether a validator is jailed, tombstoned, or down for another reason than a chain halt.
-func NeedsAttention(h census.Verdict) bool { return h.NeedsAttention() }

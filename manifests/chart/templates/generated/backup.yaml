@@ -262,6 +262,8 @@ spec:
         value: '{{"{{"}}node.name}}'
       - name: ROLLCALL_RUN_LABELS
         value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_LAST_ATTEMPT
+        value: '{{"{{"}}=string(retries) == ''2''}}'
       - name: ROLLCALL_POD
         valueFrom:
           fieldRef:
@@ -410,6 +412,8 @@ spec:
         value: '{{"{{"}}node.name}}'
       - name: ROLLCALL_RUN_LABELS
         value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_LAST_ATTEMPT
+        value: '{{"{{"}}=string(retries) == ''2''}}'
       - name: ROLLCALL_POD
         valueFrom:
           fieldRef:
@@ -512,6 +516,8 @@ spec:
         when: '{{"{{"}}=inputs.parameters.claim != ''''}}'
   ttlStrategy:
     secondsAfterCompletion: 86400
+    secondsAfterFailure: 86400
+    secondsAfterSuccess: 86400
   workflowMetadata:
     labels:
       app.kubernetes.io/part-of: rollcall
@@ -670,6 +676,8 @@ spec:
         value: '{{"{{"}}node.name}}'
       - name: ROLLCALL_RUN_LABELS
         value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_LAST_ATTEMPT
+        value: '{{"{{"}}=string(retries) == ''2''}}'
       - name: ROLLCALL_POD
         valueFrom:
           fieldRef:
@@ -833,6 +841,8 @@ spec:
         value: '{{"{{"}}node.name}}'
       - name: ROLLCALL_RUN_LABELS
         value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_LAST_ATTEMPT
+        value: '{{"{{"}}=string(retries) == ''2''}}'
       - name: ROLLCALL_POD
         valueFrom:
           fieldRef:
@@ -955,6 +965,8 @@ spec:
         when: '{{"{{"}}=inputs.parameters.claim != ''''}}'
   ttlStrategy:
     secondsAfterCompletion: 86400
+    secondsAfterFailure: 86400
+    secondsAfterSuccess: 86400
   workflowMetadata:
     labels:
       app.kubernetes.io/part-of: rollcall

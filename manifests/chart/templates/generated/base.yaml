@@ -1694,6 +1694,7 @@ apiVersion: argoproj.io/v1alpha1
 kind: WorkflowTemplate
 metadata:
   annotations:
+    rollcall.dev/crd-revision: "7"
     workflows.argoproj.io/description: |
       Waits for the lock, and then runs scale-up or scale-down, whichever leads to the desired
       count. Of two requests for a count, the older never takes effect after the newer.
@@ -1892,6 +1893,8 @@ spec:
         value: '{{"{{"}}node.name}}'
       - name: ROLLCALL_RUN_LABELS
         value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_LAST_ATTEMPT
+        value: '{{"{{"}}=string(retries) == ''2''}}'
       - name: ROLLCALL_POD
         valueFrom:
           fieldRef:
@@ -1998,6 +2001,8 @@ spec:
         template: scale
   ttlStrategy:
     secondsAfterCompletion: 86400
+    secondsAfterFailure: 86400
+    secondsAfterSuccess: 86400
   workflowMetadata:
     labels:
       app.kubernetes.io/part-of: rollcall
@@ -2009,6 +2014,7 @@ apiVersion: argoproj.io/v1alpha1
 kind: WorkflowTemplate
 metadata:
   annotations:
+    rollcall.dev/crd-revision: "7"
     workflows.argoproj.io/description: |
       Starts pods up to the desired count and waits until their nodes are synced. Then stakes
       them in batches that keep the quorum, and verifies that they sign blocks. Repeating the
@@ -2208,6 +2214,8 @@ spec:
         value: '{{"{{"}}node.name}}'
       - name: ROLLCALL_RUN_LABELS
         value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_LAST_ATTEMPT
+        value: '{{"{{"}}=string(retries) == ''2''}}'
       - name: ROLLCALL_POD
         valueFrom:
           fieldRef:
@@ -2284,6 +2292,8 @@ spec:
         value: '{{"{{"}}node.name}}'
       - name: ROLLCALL_RUN_LABELS
         value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_LAST_ATTEMPT
+        value: '{{"{{"}}=string(retries) == ''2''}}'
       - name: ROLLCALL_POD
         valueFrom:
           fieldRef:
@@ -2360,6 +2370,8 @@ spec:
         value: '{{"{{"}}node.name}}'
       - name: ROLLCALL_RUN_LABELS
         value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_LAST_ATTEMPT
+        value: '{{"{{"}}=string(retries) == ''2''}}'
       - name: ROLLCALL_POD
         valueFrom:
           fieldRef:
@@ -2436,6 +2448,8 @@ spec:
         value: '{{"{{"}}node.name}}'
       - name: ROLLCALL_RUN_LABELS
         value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_LAST_ATTEMPT
+        value: '{{"{{"}}=string(retries) == ''2''}}'
       - name: ROLLCALL_POD
         valueFrom:
           fieldRef:
@@ -2512,6 +2526,8 @@ spec:
         value: '{{"{{"}}node.name}}'
       - name: ROLLCALL_RUN_LABELS
         value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_LAST_ATTEMPT
+        value: '{{"{{"}}=string(retries) == ''2''}}'
       - name: ROLLCALL_POD
         valueFrom:
           fieldRef:
@@ -2588,6 +2604,8 @@ spec:
         value: '{{"{{"}}node.name}}'
       - name: ROLLCALL_RUN_LABELS
         value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_LAST_ATTEMPT
+        value: '{{"{{"}}=string(retries) == ''2''}}'
       - name: ROLLCALL_POD
         valueFrom:
           fieldRef:
@@ -2664,6 +2682,8 @@ spec:
         value: '{{"{{"}}node.name}}'
       - name: ROLLCALL_RUN_LABELS
         value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_LAST_ATTEMPT
+        value: '{{"{{"}}=string(retries) == ''2''}}'
       - name: ROLLCALL_POD
         valueFrom:
           fieldRef:
@@ -2740,6 +2760,8 @@ spec:
         value: '{{"{{"}}node.name}}'
       - name: ROLLCALL_RUN_LABELS
         value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_LAST_ATTEMPT
+        value: '{{"{{"}}=string(retries) == ''2''}}'
       - name: ROLLCALL_POD
         valueFrom:
           fieldRef:
@@ -2816,6 +2838,8 @@ spec:
         value: '{{"{{"}}node.name}}'
       - name: ROLLCALL_RUN_LABELS
         value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_LAST_ATTEMPT
+        value: '{{"{{"}}=string(retries) == ''2''}}'
       - name: ROLLCALL_POD
         valueFrom:
           fieldRef:
@@ -2918,6 +2942,8 @@ spec:
         template: scale-up
   ttlStrategy:
     secondsAfterCompletion: 86400
+    secondsAfterFailure: 86400
+    secondsAfterSuccess: 86400
   workflowMetadata:
     labels:
       app.kubernetes.io/part-of: rollcall
@@ -2929,6 +2955,7 @@ apiVersion: argoproj.io/v1alpha1
 kind: WorkflowTemplate
 metadata:
   annotations:
+    rollcall.dev/crd-revision: "7"
     workflows.argoproj.io/description: |
       Unstakes the validators above the desired count in batches that keep the quorum, and
       verifies that they have left consensus. Then stops their pods. Keys and volumes are kept.
@@ -3137,6 +3164,8 @@ spec:
         value: '{{"{{"}}node.name}}'
       - name: ROLLCALL_RUN_LABELS
         value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_LAST_ATTEMPT
+        value: '{{"{{"}}=string(retries) == ''2''}}'
       - name: ROLLCALL_POD
         valueFrom:
           fieldRef:
@@ -3215,6 +3244,8 @@ spec:
         value: '{{"{{"}}node.name}}'
       - name: ROLLCALL_RUN_LABELS
         value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_LAST_ATTEMPT
+        value: '{{"{{"}}=string(retries) == ''2''}}'
       - name: ROLLCALL_POD
         valueFrom:
           fieldRef:
@@ -3293,6 +3324,8 @@ spec:
         value: '{{"{{"}}node.name}}'
       - name: ROLLCALL_RUN_LABELS
         value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_LAST_ATTEMPT
+        value: '{{"{{"}}=string(retries) == ''2''}}'
       - name: ROLLCALL_POD
         valueFrom:
           fieldRef:
@@ -3371,6 +3404,8 @@ spec:
         value: '{{"{{"}}node.name}}'
       - name: ROLLCALL_RUN_LABELS
         value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_LAST_ATTEMPT
+        value: '{{"{{"}}=string(retries) == ''2''}}'
       - name: ROLLCALL_POD
         valueFrom:
           fieldRef:
@@ -3449,6 +3484,8 @@ spec:
         value: '{{"{{"}}node.name}}'
       - name: ROLLCALL_RUN_LABELS
         value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_LAST_ATTEMPT
+        value: '{{"{{"}}=string(retries) == ''2''}}'
       - name: ROLLCALL_POD
         valueFrom:
           fieldRef:
@@ -3527,6 +3564,8 @@ spec:
         value: '{{"{{"}}node.name}}'
       - name: ROLLCALL_RUN_LABELS
         value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_LAST_ATTEMPT
+        value: '{{"{{"}}=string(retries) == ''2''}}'
       - name: ROLLCALL_POD
         valueFrom:
           fieldRef:
@@ -3605,6 +3644,8 @@ spec:
         value: '{{"{{"}}node.name}}'
       - name: ROLLCALL_RUN_LABELS
         value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_LAST_ATTEMPT
+        value: '{{"{{"}}=string(retries) == ''2''}}'
       - name: ROLLCALL_POD
         valueFrom:
           fieldRef:
@@ -3683,6 +3724,8 @@ spec:
         value: '{{"{{"}}node.name}}'
       - name: ROLLCALL_RUN_LABELS
         value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_LAST_ATTEMPT
+        value: '{{"{{"}}=string(retries) == ''2''}}'
       - name: ROLLCALL_POD
         valueFrom:
           fieldRef:
@@ -3761,6 +3804,8 @@ spec:
         value: '{{"{{"}}node.name}}'
       - name: ROLLCALL_RUN_LABELS
         value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_LAST_ATTEMPT
+        value: '{{"{{"}}=string(retries) == ''2''}}'
       - name: ROLLCALL_POD
         valueFrom:
           fieldRef:
@@ -3867,6 +3912,8 @@ spec:
         template: scale-down
   ttlStrategy:
     secondsAfterCompletion: 86400
+    secondsAfterFailure: 86400
+    secondsAfterSuccess: 86400
   workflowMetadata:
     labels:
       app.kubernetes.io/part-of: rollcall
@@ -3878,6 +3925,7 @@ apiVersion: argoproj.io/v1alpha1
 kind: WorkflowTemplate
 metadata:
   annotations:
+    rollcall.dev/crd-revision: "7"
     workflows.argoproj.io/description: |
       Unstakes the named validators in batches that keep the quorum, and verifies that they have
       left consensus. Then stops their pods, if Rollcall manages them. The desired count is
@@ -4077,6 +4125,8 @@ spec:
         value: '{{"{{"}}node.name}}'
       - name: ROLLCALL_RUN_LABELS
         value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_LAST_ATTEMPT
+        value: '{{"{{"}}=string(retries) == ''2''}}'
       - name: ROLLCALL_POD
         valueFrom:
           fieldRef:
@@ -4183,6 +4233,8 @@ spec:
         template: remove
   ttlStrategy:
     secondsAfterCompletion: 86400
+    secondsAfterFailure: 86400
+    secondsAfterSuccess: 86400
   workflowMetadata:
     labels:
       app.kubernetes.io/part-of: rollcall
@@ -4194,6 +4246,7 @@ apiVersion: argoproj.io/v1alpha1
 kind: WorkflowTemplate
 metadata:
   annotations:
+    rollcall.dev/crd-revision: "7"
     workflows.argoproj.io/description: |
       Starts and stakes a new validator for each named validator, and verifies that the new
       validators sign blocks. Only then removes the named validators, so the validator set never
@@ -4393,6 +4446,8 @@ spec:
         value: '{{"{{"}}node.name}}'
       - name: ROLLCALL_RUN_LABELS
         value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_LAST_ATTEMPT
+        value: '{{"{{"}}=string(retries) == ''2''}}'
       - name: ROLLCALL_POD
         valueFrom:
           fieldRef:
@@ -4499,6 +4554,8 @@ spec:
         template: replace
   ttlStrategy:
     secondsAfterCompletion: 86400
+    secondsAfterFailure: 86400
+    secondsAfterSuccess: 86400
   workflowMetadata:
     labels:
       app.kubernetes.io/part-of: rollcall
@@ -4510,6 +4567,7 @@ apiVersion: argoproj.io/v1alpha1
 kind: WorkflowTemplate
 metadata:
   annotations:
+    rollcall.dev/crd-revision: "7"
     workflows.argoproj.io/description: |
       Restarts each validator that does not run the current pod template yet. If all validators
       already run it, restarts all of them. If you name nodes, only those nodes are restarted.
@@ -4723,6 +4781,8 @@ spec:
         value: '{{"{{"}}node.name}}'
       - name: ROLLCALL_RUN_LABELS
         value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_LAST_ATTEMPT
+        value: '{{"{{"}}=string(retries) == ''2''}}'
       - name: ROLLCALL_POD
         valueFrom:
           fieldRef:
@@ -4834,6 +4894,8 @@ spec:
         template: roll
   ttlStrategy:
     secondsAfterCompletion: 86400
+    secondsAfterFailure: 86400
+    secondsAfterSuccess: 86400
   workflowMetadata:
     labels:
       app.kubernetes.io/part-of: rollcall
@@ -4845,6 +4907,7 @@ apiVersion: argoproj.io/v1alpha1
 kind: WorkflowTemplate
 metadata:
   annotations:
+    rollcall.dev/crd-revision: "7"
     workflows.argoproj.io/description: |
       Records the image in spec.upgrades for the chain's planned upgrade, and waits for the upgrade
       height. Other operations can run during the wait. When a node halts at that height, Rollcall
@@ -5061,6 +5124,8 @@ spec:
         value: '{{"{{"}}node.name}}'
       - name: ROLLCALL_RUN_LABELS
         value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_LAST_ATTEMPT
+        value: '{{"{{"}}=string(retries) == ''400''}}'
       - name: ROLLCALL_POD
         valueFrom:
           fieldRef:
@@ -5253,6 +5318,8 @@ spec:
         value: '{{"{{"}}node.name}}'
       - name: ROLLCALL_RUN_LABELS
         value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_LAST_ATTEMPT
+        value: '{{"{{"}}=string(retries) == ''2''}}'
       - name: ROLLCALL_POD
         valueFrom:
           fieldRef:
@@ -5490,6 +5557,8 @@ spec:
         template: run
   ttlStrategy:
     secondsAfterCompletion: 86400
+    secondsAfterFailure: 86400
+    secondsAfterSuccess: 86400
   workflowMetadata:
     labels:
       app.kubernetes.io/part-of: rollcall
@@ -5501,6 +5570,7 @@ apiVersion: argoproj.io/v1alpha1
 kind: WorkflowTemplate
 metadata:
   annotations:
+    rollcall.dev/crd-revision: "7"
     workflows.argoproj.io/description: |
       Removes the key from its current signer and verifies that the key has stopped signing. Then
       prints the height from which the new signer may sign, and waits for the new signer. The key
@@ -5720,6 +5790,8 @@ spec:
         value: '{{"{{"}}node.name}}'
       - name: ROLLCALL_RUN_LABELS
         value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_LAST_ATTEMPT
+        value: '{{"{{"}}=string(retries) == ''2''}}'
       - name: ROLLCALL_POD
         valueFrom:
           fieldRef:
@@ -5834,6 +5906,8 @@ spec:
         template: handover
   ttlStrategy:
     secondsAfterCompletion: 86400
+    secondsAfterFailure: 86400
+    secondsAfterSuccess: 86400
   workflowMetadata:
     labels:
       app.kubernetes.io/part-of: rollcall
@@ -5845,6 +5919,7 @@ apiVersion: argoproj.io/v1alpha1
 kind: WorkflowTemplate
 metadata:
   annotations:
+    rollcall.dev/crd-revision: "7"
     workflows.argoproj.io/description: |
       Registers the key in the validator's Secret with the chain, restarts the pod, and verifies
       that the new key signs. First put the new key in the Secret, and keep the old key until the
@@ -6035,6 +6110,8 @@ spec:
         value: '{{"{{"}}node.name}}'
       - name: ROLLCALL_RUN_LABELS
         value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_LAST_ATTEMPT
+        value: '{{"{{"}}=string(retries) == ''2''}}'
       - name: ROLLCALL_POD
         valueFrom:
           fieldRef:
@@ -6137,6 +6214,8 @@ spec:
         template: rotate
   ttlStrategy:
     secondsAfterCompletion: 86400
+    secondsAfterFailure: 86400
+    secondsAfterSuccess: 86400
   workflowMetadata:
     labels:
       app.kubernetes.io/part-of: rollcall
@@ -6148,6 +6227,7 @@ apiVersion: argoproj.io/v1alpha1
 kind: WorkflowTemplate
 metadata:
   annotations:
+    rollcall.dev/crd-revision: "7"
     workflows.argoproj.io/description: |
       Sends the unjail transaction if the validator's node is synced and its jail period has ended,
       and verifies that the validator signs again. Fix the cause of the jailing first. If the
@@ -6338,6 +6418,8 @@ spec:
         value: '{{"{{"}}node.name}}'
       - name: ROLLCALL_RUN_LABELS
         value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_LAST_ATTEMPT
+        value: '{{"{{"}}=string(retries) == ''2''}}'
       - name: ROLLCALL_POD
         valueFrom:
           fieldRef:
@@ -6440,6 +6522,8 @@ spec:
         template: unjail
   ttlStrategy:
     secondsAfterCompletion: 86400
+    secondsAfterFailure: 86400
+    secondsAfterSuccess: 86400
   workflowMetadata:
     labels:
       app.kubernetes.io/part-of: rollcall
@@ -6451,6 +6535,7 @@ apiVersion: argoproj.io/v1alpha1
 kind: WorkflowTemplate
 metadata:
   annotations:
+    rollcall.dev/crd-revision: "7"
     workflows.argoproj.io/description: |
       Stops the validator, replaces its chain data, and verifies that it signs again. The new data
       comes from state sync, from a snapshot archive, or from another validator. By default, the
@@ -6715,6 +6800,8 @@ spec:
         value: '{{"{{"}}node.name}}'
       - name: ROLLCALL_RUN_LABELS
         value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_LAST_ATTEMPT
+        value: '{{"{{"}}=string(retries) == ''2''}}'
       - name: ROLLCALL_POD
         valueFrom:
           fieldRef:
@@ -6849,6 +6936,8 @@ spec:
         template: resync
   ttlStrategy:
     secondsAfterCompletion: 86400
+    secondsAfterFailure: 86400
+    secondsAfterSuccess: 86400
   workflowMetadata:
     labels:
       app.kubernetes.io/part-of: rollcall
@@ -6860,6 +6949,7 @@ apiVersion: argoproj.io/v1alpha1
 kind: WorkflowTemplate
 metadata:
   annotations:
+    rollcall.dev/crd-revision: "7"
     workflows.argoproj.io/description: |
       Checks that the chain is halted, and refuses to run if it is not. Then restarts all
       validators together, starts any missing pods, and verifies that the validators sign new
@@ -7049,6 +7139,8 @@ spec:
         value: '{{"{{"}}node.name}}'
       - name: ROLLCALL_RUN_LABELS
         value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_LAST_ATTEMPT
+        value: '{{"{{"}}=string(retries) == ''2''}}'
       - name: ROLLCALL_POD
         valueFrom:
           fieldRef:
@@ -7148,6 +7240,8 @@ spec:
         template: recover
   ttlStrategy:
     secondsAfterCompletion: 86400
+    secondsAfterFailure: 86400
+    secondsAfterSuccess: 86400
   workflowMetadata:
     labels:
       app.kubernetes.io/part-of: rollcall
@@ -7159,6 +7253,7 @@ apiVersion: argoproj.io/v1alpha1
 kind: WorkflowTemplate
 metadata:
   annotations:
+    rollcall.dev/crd-revision: "7"
     workflows.argoproj.io/description: |
       Runs the operation that reconcile or the watcher has chosen, with the same safety checks
       as a run that a user starts.
@@ -7356,6 +7451,8 @@ spec:
         value: '{{"{{"}}node.name}}'
       - name: ROLLCALL_RUN_LABELS
         value: '{{"{{"}}workflow.labels.json}}'
+      - name: ROLLCALL_LAST_ATTEMPT
+        value: '{{"{{"}}=string(retries) == ''2''}}'
       - name: ROLLCALL_POD
         valueFrom:
           fieldRef:
@@ -7457,6 +7554,8 @@ spec:
         template: repair
   ttlStrategy:
     secondsAfterCompletion: 86400
+    secondsAfterFailure: 86400
+    secondsAfterSuccess: 86400
   workflowMetadata:
     labels:
       app.kubernetes.io/part-of: rollcall

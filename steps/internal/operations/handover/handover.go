@@ -151,6 +151,6 @@ func (m *keyHandover) verifyAndReport(ctx context.Context, successMessage string
 	if err := plan.RequireUnjailed(m.LastCensus, m.Ordinal, "has moved"); err != nil {
 		return step.Result{}, err
 	}
-	m.session.RecordEvent(ctx, network.EventNormal, "HandedOver", successMessage)
+	m.session.RecordEvent(ctx, network.EventNormal, v1alpha1.EventHandedOver, successMessage)
 	return step.Result{Message: successMessage, Outputs: m.outputs()}, nil
 }

@@ -143,7 +143,7 @@ func acceptHandover(ctx context.Context, s *step.Session, request Request, obser
 	if err := planning.RecordPlan(ctx, s, handoverPlan); err != nil {
 		return step.Result{}, err
 	}
-	s.RecordEvent(ctx, network.EventNormal, "Planned", res.Message)
+	s.RecordEvent(ctx, network.EventNormal, v1alpha1.EventPlanned, res.Message)
 	return res, nil
 }
 

@@ -76,7 +76,7 @@ func planArrival(ctx context.Context, s *step.Session, secretKeys keys.Validator
 	if err := planning.RecordPlan(ctx, s, arrivalPlan); err != nil {
 		return step.Result{}, err
 	}
-	s.RecordEvent(ctx, network.EventNormal, "Planned", res.Message)
+	s.RecordEvent(ctx, network.EventNormal, v1alpha1.EventPlanned, res.Message)
 	return res, nil
 }
 

@@ -71,7 +71,7 @@ func (h *Handover) releaseKey(
 		updateStatus(vnet, height)
 	})
 	if err == nil {
-		h.session.RecordEvent(ctx, network.EventNormal, "KeyReleased", message)
+		h.session.RecordEvent(ctx, network.EventNormal, v1alpha1.EventKeyReleased, message)
 	}
 	return height, err
 }

@@ -390,7 +390,7 @@ func restorePods(ctx context.Context, s *step.Session, recorded plan.Plan) error
 	}); err != nil {
 		return errors.Join(haltErr, err)
 	}
-	s.RecordEvent(ctx, network.EventWarning, "BroughtBack",
+	s.RecordEvent(ctx, network.EventWarning, v1alpha1.EventBroughtBack,
 		fmt.Sprintf("the chain halted: scaled back to %d pods, without a stake for the restored validators", len(previousPods)))
 	return haltErr
 }
@@ -452,6 +452,6 @@ func rollBackScaleUp(ctx context.Context, s *step.Session, stuck *readiness.Stuc
 		return err
 	}
 	s.Log.Warn(msg)
-	s.RecordEvent(ctx, network.EventWarning, "RolledBack", msg)
+	s.RecordEvent(ctx, network.EventWarning, v1alpha1.EventRolledBack, msg)
 	return nil
 }

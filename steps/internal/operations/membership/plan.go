@@ -115,7 +115,7 @@ func planFromCensus(
 		if err := planning.RecordPlan(ctx, s, scalePlan); err != nil {
 			return step.Result{}, err
 		}
-		s.RecordEvent(ctx, network.EventNormal, "Planned", res.Message)
+		s.RecordEvent(ctx, network.EventNormal, v1alpha1.EventPlanned, res.Message)
 	}
 	return res, nil
 }
@@ -201,11 +201,6 @@ func RecordMembers(ctx context.Context, s *step.Session, running int, changing r
 		s.Network, err = s.Store.SetMembershipForRepair(ctx, s.LockHold.Token(), desired, running)
 	default:
 		s.Network, err = s.Store.SetMembership(ctx, s.LockHold.Token(), desired)
-	}
-	// The API server drops a field that an outdated CRD lacks. The later steps would then skip these validators.
-	if err == nil && len(changing) > 0 && !network.RosterEntryOf(s.Network, changing[0]).ChangeRequested {
-		return fault.New(fault.Config, "the ValidatorNetwork CRD has no field status.roster.changeRequested").
-			WithAdvice("update the CRDs: %s", remedy.UpdateCRDs())
 	}
 	return err
 }

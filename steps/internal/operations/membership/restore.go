@@ -59,7 +59,7 @@ func StartPodsWithUnchangedKeys(ctx context.Context, s *step.Session, workloads 
 	}
 	changed, err := setRunningPods(ctx, s, observed, missing.Union(observed.NodeStates.ExpectedValidators()))
 	if changed && err == nil {
-		s.RecordEvent(ctx, network.EventNormal, "Scaled", "started the missing members "+strings.Join(s.Layout.Names(missing), ", "))
+		s.RecordEvent(ctx, network.EventNormal, v1alpha1.EventScaled, "started the missing members "+strings.Join(s.Layout.Names(missing), ", "))
 	}
 	return err
 }

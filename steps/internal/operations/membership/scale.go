@@ -65,7 +65,7 @@ func Scale(
 		return step.Result{Message: "already scaled to " + plan.CountNoun(len(podsToRun), "pod")}, nil
 	}
 	msg := describeScaling(observed, podsToRun)
-	s.RecordEvent(ctx, network.EventNormal, "Scaled", msg)
+	s.RecordEvent(ctx, network.EventNormal, v1alpha1.EventScaled, msg)
 	if operation.Get(s.EffectiveOperation()).OnlyStakes() {
 		err = finishers.FinishAfterHalt(ctx, s, timeouts)
 	}

@@ -156,7 +156,7 @@ func TestMayStart(t *testing.T) {
 			found.Validators[0].Node = &chain.Node{Height: 100, Peers: 3}
 			n := &v1alpha1.ValidatorNetwork{}
 			if c.removedAt > 0 {
-				n.Status.History = []v1alpha1.Operation{{Type: "scale-down", Phase: v1alpha1.OperationSucceeded, Changed: []string{"validator-4"}, Height: c.removedAt}}
+				n.Status.History = []v1alpha1.Operation{{Type: "scale-down", Phase: v1alpha1.OperationSucceeded, Changed: []string{found.NodeStates.Layout.Name(4)}, Height: c.removedAt}}
 			}
 			a := signed{at: c.at, none: c.forNil}
 			s := &step.Session{Collector: census.Collector{Network: n, Adapter: a}}

@@ -60,7 +60,7 @@ func StartMissingValidators(ctx context.Context, session *step.Session, timeouts
 	if err != nil || len(started) == 0 {
 		return err
 	}
-	rec.session.RecordEvent(ctx, network.EventNormal, "Scaled", "the chain is halted; started the missing members "+rec.JoinNames(started))
+	rec.session.RecordEvent(ctx, network.EventNormal, v1alpha1.EventScaled, "the chain is halted; started the missing members "+rec.JoinNames(started))
 	podWatcher := gate.NewVerifier(rec.session, rec.Timeouts)
 	return rec.session.Wait(ctx, "a synced node", rec.StartTimeout(), rec.Timeouts.ReadyPoll,
 		gate.WithPodActions(session, func(ctx context.Context, podActions *gate.PodActions) (step.PollResult, error) {

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
@@ -62,7 +64,7 @@ func Run(ctx context.Context, session *step.Session, timeouts readiness.Timeouts
 	if validatorCount < len(batch) {
 		message += ", with " + plan.CountNoun(len(batch)-validatorCount, "follower")
 	}
-	session.RecordEvent(ctx, network.EventNormal, "Recovered", message)
+	session.RecordEvent(ctx, network.EventNormal, v1alpha1.EventRecovered, message)
 	return step.Result{Message: message, Outputs: map[string]string{"restarted": strconv.Itoa(len(batch))}}, nil
 }
 

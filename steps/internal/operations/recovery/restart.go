@@ -127,7 +127,7 @@ func (r *recovery) takeBaselines(ctx context.Context, nodeStates *workload.NodeS
 		if !responds && r.isInConsensusSet(o) && !nodepod.UsesWrapper(workload.NodeContainer(nodeStates.ByOrdinal[o].Pod)) {
 			status.Height = 1
 		}
-		r.Baselines.RecordBaseline(o, t, nodeStates.ByOrdinal[o].Pod, status.Height)
+		r.Baselines.RecordBaseline(t, nodeStates.ByOrdinal[o].Pod, status.Height)
 	}
 }
 
@@ -313,7 +313,7 @@ func (r *recovery) skipRunningValidators(ctx context.Context, batch roster.Ordin
 	if len(skipped) == 0 {
 		return toRestart, nil
 	}
-	r.session.RecordEvent(ctx, network.EventWarning, "RecoveryIncomplete",
+	r.session.RecordEvent(ctx, network.EventWarning, v1alpha1.EventRecoveryIncomplete,
 		remedy.New("the chain resumed before the recovery restarted %s; deploy a pending pod template with: %s",
 			r.JoinNames(skipped), remedy.Roll()).String())
 	return toRestart, r.UpdateStatus(ctx, func(vnet *v1alpha1.ValidatorNetwork) {

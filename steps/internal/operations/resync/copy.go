@@ -46,9 +46,10 @@ func (rs *resyncer) dataURL(
 	if err != nil {
 		return "", err
 	}
-	// Only the rollcall-node wrapper serves the data. Old versions of the wrapper cannot. They are recognized by their
-	// startup report (Prepared), in which SupportsRollback is false.
-	if !nodepod.UsesWrapper(workload.NodeContainer(source.Pod)) || (sourceReports.Prepared != nil && !sourceReports.Prepared.SupportsRollback) {
+	if err := nodepod.CheckWrapper(rs.session.Layout.Name(source.Ordinal), sourceReports.Prepared); err != nil {
+		return "", err
+	}
+	if !nodepod.UsesWrapper(workload.NodeContainer(source.Pod)) {
 		return "", fault.New(fault.Refused, "%s runs no rollcall-node that can serve its data", sourceName).
 			WithAdvice("serve the output of %s at a URL, then run: %s",
 				remedy.Kubectl("exec %s -- tar -c -C HOME data", source.Pod.Name).InNamespace(source.Pod.Namespace),

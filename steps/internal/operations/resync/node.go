@@ -12,7 +12,6 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
-	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
 	"github.com/rollcall-dev/rollcall/internal/kube"
@@ -58,25 +57,13 @@ func (rs *resyncer) checkWrapperCanResync(
 		if err != nil {
 			return err
 		}
-		// log.Prepared is the report that rollcall-node logs at its start.
-		predatesResync := log.Prepared != nil && log.Prepared.SnapshotInterval == nil // the oldest versions do not log this field
-		if !nodepod.UsesWrapper(workload.NodeContainer(validator.Pod)) || predatesResync {
-			return wrapperTooOldError(observed.DisplayName(validator.Ordinal), rs.session.Layout.Name(validator.Ordinal))
+		name := rs.session.Layout.Name(validator.Ordinal)
+		if !nodepod.UsesWrapper(workload.NodeContainer(validator.Pod)) {
+			return fault.New(fault.Refused, "the pod of %s does not run rollcall-node yet", name).
+				WithAdvice("deploy the pod template that has it: %s", remedy.Roll(name).WithParameter(operation.ParamNoRollback, true))
 		}
-		// A version of rollcall-node that cannot restore the previous data cannot resolve a variable in the URL either.
-		lacksRollback := log.Prepared != nil && !log.Prepared.SupportsRollback
-		if lacksRollback && len(chain.CredentialVariables(request.Snapshot)) > 0 {
-			return fault.New(fault.Refused, "the rollcall-node of %s cannot take a snapshot's URL from a variable", observed.DisplayName(validator.Ordinal)).
-				WithAdvice("%s, then run: %s", remedy.UpdateRollcallNode.WithText("update the rollcall-node image in the pod template"),
-					remedy.Roll(rs.session.Layout.Name(validator.Ordinal)).WithParameter(operation.ParamNoRollback, true))
-		}
-		riskAccepted := request.DeleteFirst || request.KeepOld
-		if lacksRollback && !riskAccepted {
-			return fault.New(fault.Refused, "the rollcall-node of %s deletes the chain data before the new data works",
-				observed.DisplayName(validator.Ordinal)).
-				WithAdvice("accept that risk with --delete-first, or %s and run: %s",
-					remedy.UpdateRollcallNode.WithText("update the rollcall-node image in the pod template"),
-					remedy.Roll(rs.session.Layout.Name(validator.Ordinal)))
+		if err := nodepod.CheckWrapper(name, log.Prepared); err != nil {
+			return err
 		}
 	}
 	var noSnapshots *fault.Error
@@ -90,12 +77,6 @@ func (rs *resyncer) checkWrapperCanResync(
 	// Test the permission to write the ConfigMap with a dry run.
 	dryRunReplacer := &wrapperReplacer{resyncer: rs, ordinal: validator.Ordinal}
 	return dryRunReplacer.writeRequest(ctx, nil, metav1.DryRunAll)
-}
-
-func wrapperTooOldError(displayName, name string) error {
-	return fault.New(fault.Refused, "the rollcall-node of %s is too old to replace chain data", displayName).
-		WithAdvice("%s, then run: %s", remedy.UpdateRollcallNode.WithText("update the rollcall-node image in the pod template"),
-			remedy.Roll(name).WithParameter(operation.ParamNoRollback, true))
 }
 
 // readReports returns what rollcall-node has logged in a pod's current container. A container that has not started has
@@ -176,8 +157,8 @@ func (r *wrapperReplacer) pollNewData(ctx context.Context, pod *corev1.Pod) (pro
 	switch {
 	case err != nil || result.EndsWait():
 		// The result is already known.
-	case log.Prepared != nil && log.Prepared.SnapshotInterval == nil:
-		result.Failure = dataIntactError{wrapperTooOldError(r.session.Layout.DisplayName(r.ordinal), r.session.Layout.Name(r.ordinal))}
+	case log.Prepared != nil && !log.Prepared.IsSupported: // the pod has a new template
+		result.Failure = dataIntactError{nodepod.CheckWrapper(r.session.Layout.Name(r.ordinal), log.Prepared)}
 	case log.Prepared != nil && log.Prepared.ResyncID != requestID:
 		result.Failure = errRequestNotSeen
 	case !workload.IsReady(pod), log.Prepared == nil && log.Sync == nil && !r.hasLog(ctx, pod):
@@ -186,8 +167,8 @@ func (r *wrapperReplacer) pollNewData(ctx context.Context, pod *corev1.Pod) (pro
 		// This container has reported a state sync, and is now ready. It must be running on the new data, because a
 		// return to the previous data restarts the container, and the log would then be that of the next container.
 		result.Done = true
-	case log.Prepared != nil && log.Prepared.SupportsRollback:
-		// Keep waiting: this version of rollcall-node logs its result repeatedly, so a later poll finds it.
+	case log.Prepared != nil:
+		// Keep waiting: rollcall-node logs its result repeatedly, so a later poll finds it.
 	default:
 		// The result must be in the middle of the log, but readReports reads only the head and the tail. Restart the
 		// pod, so that the next container logs the result again.
@@ -249,10 +230,6 @@ func (r *wrapperReplacer) pollRevert(ctx context.Context, pod *corev1.Pod, _ *ce
 		return progress{PollResult: step.Done(), report: report}, nil
 	case report != nil || (log.Prepared != nil && log.Prepared.ResyncID == request.ID):
 		return progress{PollResult: step.Failed(errStaleRequest)}, nil
-	case log.Prepared != nil && !log.Prepared.SupportsRollback && !request.KeepOld && request.Snapshot != "":
-		return progress{
-			PollResult: step.Failed(fault.New(fault.TimedOut, "its rollcall-node is too old to report whether it has deleted the data")),
-		}, nil
 	}
 	return progress{PollResult: step.DoneIf(log.Prepared != nil, "its node's first report")}, err
 }

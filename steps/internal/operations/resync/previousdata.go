@@ -162,7 +162,7 @@ func (r *jobReplacer) warnOfKeptData(ctx context.Context, cause error) {
 	text := remedy.New("the previous chain data of %s remains in the directory old-data below %s: %s; delete that directory to free its space",
 		r.session.Layout.DisplayName(r.ordinal), r.PendingTransition(r.ordinal).Resync.Home, step.ErrorAdvice(cause))
 	r.session.Warn(text)
-	r.session.RecordEvent(ctx, network.EventWarning, "PreviousDataKept", text.String())
+	r.session.RecordEvent(ctx, network.EventWarning, v1alpha1.EventPreviousDataKept, text.String())
 }
 
 // restorePreviousData runs the follow-up Job that restores the previous data, and returns its report.

@@ -85,7 +85,7 @@ func (rs *resyncer) replaceData(ctx context.Context, ordinal int) error {
 	displayName := rs.session.Layout.DisplayName(ordinal)
 	switch {
 	case cause == nil:
-		rs.session.RecordEvent(ctx, network.EventNormal, "Resynced", displayName+" has synced with new chain data")
+		rs.session.RecordEvent(ctx, network.EventNormal, v1alpha1.EventResynced, displayName+" has synced with new chain data")
 		const hasNewData = true
 		return rs.verifySigning(ctx, ordinal, hasNewData)
 	case !errors.As(cause, new(dataIntactError)): // neither the new nor the previous data works, so the user must step in
@@ -93,7 +93,7 @@ func (rs *resyncer) replaceData(ctx context.Context, ordinal int) error {
 			WithAdvice("%s, then run: %s", remedy.FixNode.WithText("fix the cause"), remedy.Resync(rs.session.Layout.Name(ordinal))))
 	}
 	// The resync has failed, but the node has its previous data.
-	rs.session.RecordEvent(ctx, network.EventWarning, "ResyncRefused", displayName+" keeps its chain data: "+step.ErrorLine(cause))
+	rs.session.RecordEvent(ctx, network.EventWarning, v1alpha1.EventResyncRefused, displayName+" keeps its chain data: "+step.ErrorLine(cause))
 	var err error
 	// Wait until the validator signs again, but only if its previous data was thought to work when the resync began.
 	// Only such a resync has a JailHeight (the deadline for avoiding a jailing), or pauses the chain.
@@ -206,7 +206,7 @@ func Finish(ctx context.Context, s *step.Session, runner *restart.Runner, batch 
 	if err := rs.replacerOf(ordinal).removeRequest(ctx); err != nil {
 		return err
 	}
-	rs.session.RecordEvent(ctx, network.EventWarning, "ResyncAbandoned",
+	rs.session.RecordEvent(ctx, network.EventWarning, v1alpha1.EventResyncAbandoned,
 		"a run ended before it stopped "+rs.session.Layout.DisplayName(ordinal)+", which keeps its chain data")
 	return rs.DropTransition(ctx, ordinal)
 }

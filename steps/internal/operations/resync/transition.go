@@ -3,7 +3,6 @@ package resync
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -251,25 +250,12 @@ func hasStaleHaltHeight(observed *census.Census, ordinal int, planned *v1alpha1.
 // recordStart writes the resync to the status.
 func (rs *resyncer) recordStart(ctx context.Context, ordinal int, planned *v1alpha1.Transition) error {
 	err := rs.BeginTransitions(ctx, map[int]*v1alpha1.Transition{ordinal: planned})
-	if err == nil && wereFieldsPruned(planned.Resync, rs.PendingTransition(ordinal).Resync) {
-		return errors.Join(fault.New(fault.Config, "the ValidatorNetwork CRD lacks the fields for the user and the Kubernetes node of a resync Job").
-			WithAdvice("update the CRDs: %s", remedy.UpdateCRDs()), rs.DropTransition(ctx, ordinal))
-	}
 	// If the revision changes, switch the StatefulSet to the OnDelete strategy (PinTemplate), so that a lost pod is not
 	// recreated from its previous revision. The binary from before an upgrade must not open the new data.
 	if err == nil && planned.FromRevision != planned.ToRevision {
 		err = rs.ApplyWorkloadChanges(ctx, []workload.Update{{Ordinal: ordinal, Strategy: workload.PinTemplate}})
 	}
 	return err
-}
-
-// wereFieldsPruned reports whether the API server has dropped fields that an older CRD lacks. Their values come from
-// the running pod, and cannot be read again once it is stopped.
-func wereFieldsPruned(sent, stored *v1alpha1.ResyncRequest) bool {
-	if stored == nil {
-		return true
-	}
-	return stored.KubernetesNode != sent.KubernetesNode || (stored.RunAsUser == nil && sent.RunAsUser != nil)
 }
 
 // checkSafeToStop allows the stop of a validator in two states: it votes from a ready pod and the chain keeps its

@@ -45,7 +45,7 @@ func (rot *rotation) changeOnChain(ctx context.Context, ordinal int, timeout ste
 	}
 	if receipt.Sent {
 		message = fmt.Sprintf("%s signs with key %s from height %d", displayName, pending.ToKey, receipt.Effective)
-		rot.session.RecordEvent(ctx, network.EventNormal, "KeyRotated",
+		rot.session.RecordEvent(ctx, network.EventNormal, v1alpha1.EventKeyRotated,
 			fmt.Sprintf("%s: the chain uses consensus key %s from height %d (transaction %s)", displayName, pending.ToKey, receipt.Effective, receipt.Hash))
 		err = rot.awaitHeight(ctx, lastBlockOfOldKey, receipt.Effective-1, timeout)
 	} else {
@@ -131,8 +131,8 @@ func (rot *rotation) runsNewKey(ctx context.Context, ordinal int) bool {
 	return responds && node.Address == pending.ToKey
 }
 
-// unrecordedTxBlocks is the number of blocks to wait for a transaction that an earlier release of Rollcall may have sent
-// without recording it.
+// unrecordedTxBlocks is the number of blocks to wait for a transaction that is not recorded, because a user may have
+// broadcast it.
 const unrecordedTxBlocks = 10
 
 // sendOrAbandon sends the rotation transaction. If the key is not going to change, it removes the pending rotation from
@@ -223,7 +223,7 @@ func (rot *rotation) abandonUnlessKeyChanged(ctx context.Context, ordinal int) e
 	if err != nil || rotated {
 		return err
 	}
-	rot.session.RecordEvent(ctx, network.EventWarning, "RotationAbandoned",
+	rot.session.RecordEvent(ctx, network.EventWarning, v1alpha1.EventRotationAbandoned,
 		remedy.New("the chain still has the previous key of %s; restore that key in its Secret, or run: %s",
 			rot.session.Layout.DisplayName(ordinal), remedy.Rotate(rot.session.Layout.Name(ordinal))).String())
 	return rot.DropTransition(ctx, ordinal)
@@ -269,7 +269,7 @@ func (rot *rotation) awaitSetWithoutOldKey(ctx context.Context, ordinal int, tim
 // awaitSignerSwap waits until the user has replaced the remote signer with a signer that has the new key.
 func (rot *rotation) awaitSignerSwap(ctx context.Context, ordinal int) error {
 	key, displayName := rot.PendingTransition(ordinal).ToKey, rot.session.Layout.DisplayName(ordinal)
-	rot.session.RecordEvent(ctx, network.EventNormal, "SwapSigners",
+	rot.session.RecordEvent(ctx, network.EventNormal, v1alpha1.EventSwapSigners,
 		fmt.Sprintf("%s: permanently stop the signer with the old key, and start the signer with key %s", displayName, key))
 	instructions := fmt.Sprintf("%s to sign with key %s: permanently stop its old signer, and start the signer with this key", displayName, key)
 	return rot.AwaitUserAction(ctx, ordinal, instructions, func(ctx context.Context, _ *gate.PodActions) (step.PollResult, error) {

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
@@ -47,7 +49,7 @@ func Validator(ctx context.Context, s *step.Session, ordinal int, limits Limits)
 	message = s.Layout.DisplayName(ordinal) + " is not jailed"
 	if len(batch) > 0 {
 		_, failed, err := staking.SendBatch(ctx, s, batch, staking.BatchAction{
-			EventReason: "Unjailed", EventVerb: "unjailed", RecordReceipt: staking.RecordJoin,
+			EventReason: v1alpha1.EventUnjailed, EventVerb: "unjailed", RecordReceipt: staking.RecordJoin,
 			Send: func(ctx context.Context, sender *staking.Sender, validator census.Validator, validatorKeys keys.Validator) (chain.Receipt, error) {
 				return sender.Unjail(ctx, validatorKeys, plan.DisplacementCheck(stateBefore, validator.StakingRecord.Power))
 			},
@@ -62,7 +64,7 @@ func Validator(ctx context.Context, s *step.Session, ordinal int, limits Limits)
 		return "", err
 	}
 	message += ", and " + evidence
-	s.RecordEvent(ctx, network.EventNormal, "Verified", message)
+	s.RecordEvent(ctx, network.EventNormal, v1alpha1.EventVerified, message)
 	return message, nil
 }
 

@@ -269,7 +269,7 @@ func (w *actionWaiter) syncWithChainPlan(ctx context.Context, observed *Observat
 		if !w.next.heightMoved {
 			return false, nil
 		}
-		w.session.RecordEvent(ctx, network.EventNormal, "UpgradeMoved",
+		w.session.RecordEvent(ctx, network.EventNormal, v1alpha1.EventUpgradeMoved,
 			fmt.Sprintf("the chain has moved upgrade %q from height %d to %d", upgrade.Name, upgrade.Height, observed.Planned.Height))
 		if TimeUntilHeight(observed.Planned.Height, observed.Head,
 			chain.QueryBlockInterval(ctx, w.session.Adapter, observed.HeadEndpoint, observed.Head)) > ImminentWithin {

@@ -257,7 +257,7 @@ func (run *upgradeRun) recordStart(ctx context.Context, next nextAction) error {
 		for _, ordinal := range halted {
 			if needsUpgradeTransition(run.session, vnet, states, ordinal) {
 				pendingWork := gate.NewSupersedingTransition(vnet, states, ordinal, v1alpha1.TransitionUpgrade, run.record.Height)
-				run.runner.Baselines.RecordBaseline(ordinal, pendingWork, states.ByOrdinal[ordinal].Pod, run.record.Height)
+				run.runner.Baselines.RecordBaseline(pendingWork, states.ByOrdinal[ordinal].Pod, run.record.Height)
 				network.SetTransition(vnet, ordinal, pendingWork)
 			}
 		}

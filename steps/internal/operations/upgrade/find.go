@@ -92,15 +92,6 @@ func (u *Upcoming) refreshHeight(ctx context.Context, session *step.Session) err
 	return nil
 }
 
-// Find returns the upgrade that a run is for. If height is not 0, the upgrade must be at that height.
-func Find(ctx context.Context, session *step.Session, height int64) (Upcoming, error) {
-	observed, err := Observe(ctx, session)
-	if err != nil {
-		return Upcoming{}, err
-	}
-	return selectUpgrade(ctx, session, observed, Target{Height: int(height)})
-}
-
 func selectUpgrade(ctx context.Context, session *step.Session, observed *Observation, target Target) (next Upcoming, err error) {
 	vnet := session.Network
 	next.setHead(ctx, session, observed)
@@ -175,8 +166,8 @@ func checkNotLaterUpgradeImage(vnet *v1alpha1.ValidatorNetwork, name, image stri
 		WithAdvice("wait until the proposal has passed; to complete %q with its own image, run: %s", name, remedy.Upgrade())
 }
 
-// upgradeOfUnfinishedRun returns the upgrade in the plan of the last run, if that run did not succeed. Earlier releases of
-// Rollcall recorded an upgrade only there.
+// upgradeOfUnfinishedRun returns the upgrade in the plan of the last run, if that run did not succeed. A run may
+// die before it has written status.upgrades.
 func upgradeOfUnfinishedRun(last *v1alpha1.Operation) (chain.Upgrade, error) {
 	if last == nil || last.Type != operation.Upgrade || last.Phase == v1alpha1.OperationSucceeded {
 		return chain.Upgrade{}, nil
@@ -353,14 +344,8 @@ func chooseImage(session *step.Session, next Upcoming, image string) (string, er
 		return image, nil
 	}
 	recordedPlan, err := plan.FromStatus(vnet.Status.LastOperation)
-	switch {
-	case err != nil:
-		return "", err
-	case recordedPlan.Request != nil && !recordedPlan.Request.UsesSpecUpgrades:
-		return recordedPlan.Request.Image, nil
-	case recordedPlan.RollingRestart != nil && recordedPlan.RollingRestart.Upgrade != nil &&
-		recordedPlan.RollingRestart.Upgrade.Name == next.Name && !recordedPlan.RollingRestart.Upgrade.UsesSpecUpgrades:
-		return recordedPlan.RollingRestart.Upgrade.Image, nil
+	if image, ok := recordedPlan.UndeclaredImage(next.Name); ok || err != nil {
+		return image, err
 	}
 	return "", fault.New(fault.Config, "spec.upgrades has no entry for upgrade %q", next.Name).WithAdvice("run: %s", remedy.UpgradeTo("IMAGE"))
 }

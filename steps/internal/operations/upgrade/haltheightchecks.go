@@ -114,8 +114,7 @@ func checkNodeCanHalt(ctx context.Context, session *step.Session, snapshot *cens
 	}
 	isSet := workload.HaltHeight(workload.NodeContainer(state.Pod)) == change.Height && snapshot.IgnoredHaltHeights[ordinal] == ""
 	wrapperReport := nodeapi.ParseReports(log).Prepared
-	wrapperTooOld := wrapperReport != nil &&
-		(wrapperReport.SnapshotInterval == nil || isSet && wrapperReport.HaltHeight != change.Height)
+	outdated := nodepod.CheckWrapper(session.Layout.Name(ordinal), wrapperReport)
 	switch {
 	case snapshot.IsHalted() && !isSet:
 		return fault.New(fault.Refused, "%s does not have halt height %d, and no restart can set it while the chain is halted",
@@ -124,8 +123,10 @@ func checkNodeCanHalt(ctx context.Context, session *step.Session, snapshot *cens
 				remedy.Recover())
 	case snapshot.Height >= change.Height && !isSet:
 		return plan.HaltHeightChange{AbandonedHeight: change.Height}.CheckNotTooLate(session.Network, snapshot)
-	case wrapperTooOld:
-		return fault.New(fault.Refused, "the rollcall-node of %s is too old to set a halt height", displayName).
+	case outdated != nil:
+		return outdated
+	case wrapperReport != nil && isSet && wrapperReport.HaltHeight != change.Height:
+		return fault.New(fault.Refused, "the rollcall-node of %s has not applied the halt height", displayName).
 			WithAdvice("%s, then run: %s", remedy.UpdateRollcallNode.WithText("update the rollcall-node image in the pod template"), remedy.Roll())
 	case validator != nil && validator.Node != nil && predatesSDK050(validator.Node.Version):
 		return fault.New(fault.Refused, "%s runs CometBFT %s: before Cosmos SDK 0.50, a restarted node continues above its halt height",

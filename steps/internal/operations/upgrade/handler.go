@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/distribution/reference"
+
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
@@ -79,9 +81,11 @@ func handlerLikelihood(version, name string) likelihood {
 
 // imageTag returns the tag of an image reference; empty if it has none.
 func imageTag(image string) string {
-	image, _, _ = strings.Cut(image, "@")
-	_, tag, _ := strings.Cut(image[strings.LastIndex(image, "/")+1:], ":")
-	return tag
+	named, _ := reference.ParseNormalizedNamed(image) // an invalid reference has no tag
+	if tagged, ok := named.(reference.Tagged); ok {
+		return tagged.Tag()
+	}
+	return ""
 }
 
 // runningBinary identifies the binary that a validator runs.

@@ -1,6 +1,7 @@
 package upgrade
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -21,7 +22,7 @@ func TestSignsOfAHandlerInTheRunningBinary(t *testing.T) {
 		"the running version":              {name: "v29.0.0", version: "v29.0.0", image: "chain:latest", want: handlerProbable},
 		"the running series":               {name: "v2", version: "2.1.3", want: handlerProbable},
 		"the running series below 1":       {name: "v0.60", version: "0.60.1", want: handlerProbable},
-		"the running tag":                  {name: "v2", image: "registry.example.com:5000/chain:v2@sha256:ab", want: handlerProbable},
+		"the running tag":                  {name: "v2", image: "registry.example.com:5000/chain:v2@sha256:" + strings.Repeat("ab", 32), want: handlerProbable},
 		"the entry has the running image":  {name: "lambda", image: "chain:dev", declared: "chain:dev", want: handlerProbable},
 		"the entry has another image":      {name: "lambda", image: "chain:dev", declared: "chain:next", want: noEvidence},
 		"the version contradicts the tag":  {name: "v2", version: "1.9.0", image: "chain:v2", want: handlerPossible},

@@ -43,7 +43,7 @@ func AddSecondPeerPath(ctx context.Context, session *step.Session, runner *resta
 	if err != nil || len(batch) == 0 {
 		return err
 	}
-	session.RecordEvent(ctx, network.EventWarning, "Reconnecting",
+	session.RecordEvent(ctx, network.EventWarning, v1alpha1.EventReconnecting,
 		"the validators are connected only through "+runner.JoinNames(hubs)+", so another node is restarted to resolve its peers' names again")
 	if _, err := runner.Restart(ctx, batch, nil); err != nil {
 		return err

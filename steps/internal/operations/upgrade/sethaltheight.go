@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -43,7 +45,7 @@ func SetHaltHeight(
 		}
 	}
 	if err == nil && change.AbandonedHeight > 0 {
-		session.RecordEvent(ctx, network.EventWarning, "HaltHeightAbandoned",
+		session.RecordEvent(ctx, network.EventWarning, v1alpha1.EventHaltHeightAbandoned,
 			"the halt height is removed from the nodes: "+step.ErrorLine(change.CheckNotTooLate(session.Network, snapshot)))
 	}
 	if err == nil {

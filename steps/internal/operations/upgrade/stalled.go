@@ -44,7 +44,7 @@ func ClearStalledIfWithdrawn(vnet *v1alpha1.ValidatorNetwork, snapshot *census.C
 		return false
 	}
 	upgrading := upgradePlan.RollingRestart.Upgrade
-	if !upgrading.UsesSpecUpgrades || upgrading.Name == "" {
+	if _, isUndeclared := upgradePlan.UndeclaredImage(upgrading.Name); isUndeclared || upgrading.Name == "" {
 		return false
 	}
 	if network.UpgradeEntry(vnet, upgrading.Name) != nil || network.UpgradeRecord(vnet, upgrading.Name) != nil {

@@ -63,7 +63,7 @@ func rollBackFailedRestarts(ctx context.Context, session *step.Session, runner *
 	if len(toRollBack) == 0 {
 		return nil
 	}
-	session.RecordEvent(ctx, network.EventWarning, "PutBack",
+	session.RecordEvent(ctx, network.EventWarning, v1alpha1.EventPutBack,
 		runner.JoinNames(toRollBack)+" is rolled back before the upgrade, because its new pod cannot start")
 	err = runner.RecordFailure(ctx, states, newlyFailed, newlyFailed)
 	if err == nil {

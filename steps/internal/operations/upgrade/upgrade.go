@@ -53,7 +53,7 @@ func Run(
 	for _, ordinal := range result.NodesNotUpgraded {
 		message += "; not upgraded yet: " + session.Layout.Name(ordinal)
 	}
-	session.RecordEvent(ctx, network.EventNormal, "Upgraded", fmt.Sprintf("upgrade %q at height %d: %s", result.Upgrade.Name, result.Upgrade.Height, message))
+	session.RecordEvent(ctx, network.EventNormal, v1alpha1.EventUpgraded, fmt.Sprintf("upgrade %q at height %d: %s", result.Upgrade.Name, result.Upgrade.Height, message))
 	return step.Result{Message: message, Outputs: map[string]string{"restarted": strconv.Itoa(result.ReplacedPods)}}, nil
 }
 

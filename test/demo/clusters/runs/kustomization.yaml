@@ -4,7 +4,6 @@ kind: Kustomization
 resources:
   - ../../../../manifests/base
 components:
-  - ../../../../manifests/components/network-roles
 images:
   - {name: rollcall, newName: local.test/rollcall, newTag: dev}
 patches:
