@@ -1,8 +1,8 @@
 package acquirelock
 
 import (
+	"cmp"
 	"context"
-	"fmt"
 	"strings"
 	"time"
 
@@ -43,6 +43,9 @@ func admitRequest(ctx context.Context, s *step.Session) (*v1alpha1.CountRequest,
 	if err != nil {
 		return nil, err
 	}
+	if submitted.IsZero() { // the run has no object, so it makes its request now
+		return own, nil
+	}
 	own.Time = metav1.NewTime(submitted)
 	if newest == nil {
 		return own, nil
@@ -69,7 +72,7 @@ func admitRequest(ctx context.Context, s *step.Session) (*v1alpha1.CountRequest,
 
 func describeRun(s *step.Session) string {
 	record := s.OperationRecord(0, 0)
-	return fault.Truncate(strings.TrimSpace(fmt.Sprintf("%s %s of %s", strings.ToLower(record.Run.Kind), record.Run.Name, record.User)), 500)
+	return fault.Truncate(cmp.Or(strings.TrimSpace(strings.ToLower(record.Run.Kind)+" "+record.Run.Name), "a run")+" of "+record.User, 500)
 }
 
 // newestRequest returns status.lastRequest, or a later edit of the count that no run has accepted yet; nil if there is neither.
@@ -87,8 +90,8 @@ func newestRequest(n *v1alpha1.ValidatorNetwork) *v1alpha1.CountRequest {
 }
 
 // submissionTime returns when the run's object was created. For a step of a user's Workflow, it returns when that step was reached.
-func submissionTime(ctx context.Context, s *step.Session) (time.Time, error) {
-	submitted := s.Now()
+// It returns the zero time for the first attempt of a run without an object.
+func submissionTime(ctx context.Context, s *step.Session) (submitted time.Time, _ error) {
 	for _, earlier := range network.OperationsNewestFirst(s.Network) { // argo retry starts a step anew
 		if earlier.Run.UID == s.Common.RunUID && earlier.StartedAt != nil {
 			submitted = earlier.StartedAt.Time
@@ -108,7 +111,7 @@ func submissionTime(ctx context.Context, s *step.Session) (time.Time, error) {
 		name, _, _ := unstructured.NestedString(nodes, id, "name")
 		text, _, _ := unstructured.NestedString(nodes, id, "startedAt")
 		if started, err := time.Parse(time.RFC3339, text); err == nil && name == s.Common.RunNode {
-			if submitted.Before(started) {
+			if !submitted.IsZero() && submitted.Before(started) {
 				return submitted, nil
 			}
 			return started, nil

@@ -21,7 +21,7 @@ func TestAnUncontendedLockCostsFourRequests(t *testing.T) {
 	w := newWorld(t, setup{})
 	since := time.Now()
 	e := w.must(t, "acquire-lock", "a", map[string]string{"VALIDATORS": "5"})
-	require.Equal(t, map[string]string{"token": "1", "lock-id": "demo-1", "validators": "5"}, e.message.Outputs)
+	require.Equal(t, map[string]string{"token": "1", "lock-id": "demo-1", "validators": "5", "operation": "scale-up"}, e.message.Outputs)
 	uid, _ := w.lockHolder(t)
 	require.Equal(t, "a", uid)
 	w.must(t, "release-lock", "a", nil)
@@ -125,7 +125,7 @@ func TestBadParametersChangeNothing(t *testing.T) {
 		"above the limit":    {map[string]string{"VALIDATORS": "17"}, "17 validators are above the limit of 16; request fewer, or raise spec.safety.maxValidators"},
 		"below the minimum":  {map[string]string{"VALIDATORS": "3"}, "3 validators are below the safety minimum of 4"},
 		"no such network":    {map[string]string{"VALIDATORS": "5", "NETWORK": "nowhere"}, "ValidatorNetwork " + w.NS + "/nowhere does not exist; check ROLLCALL_NETWORK"},
-		"a wrong operation":  {map[string]string{"OPERATION": "explode"}, "ROLLCALL_OPERATION: must be scale-up, scale-down, remove, replace, roll, upgrade, handover"},
+		"a wrong operation":  {map[string]string{"OPERATION": "explode"}, "ROLLCALL_OPERATION: must be scale, scale-up, scale-down, remove, replace, roll, upgrade, handover"},
 		"no run":             {map[string]string{"VALIDATORS": "5", "RUN_UID": ""}, "ROLLCALL_RUN_UID: is required"},
 	} {
 		e := w.run(t, "acquire-lock", "a", c.env)
@@ -187,7 +187,7 @@ func TestLoadKeysSaysWhatIsWrong(t *testing.T) {
 			if c.keys != nil {
 				k = c.keys(k)
 			}
-			w := newWorld(t, setup{keys: k, network: c.network})
+			w := newWorld(t, setup{keys: k, network: c.network, withoutRole: strings.HasPrefix(name, "no right")})
 			w.must(t, "acquire-lock", "a", map[string]string{"VALIDATORS": "5"})
 			e := w.run(t, "load-keys", "a", map[string]string{"VALIDATORS": "5"})
 			e.is(t, c.code)

@@ -94,6 +94,7 @@ type setup struct {
 	claims       []corev1.PersistentVolumeClaim // the volume claim templates of the validators
 	names        []string                       // of the validators; each has a StatefulSet NAME-node of its own then
 	network      func(spec map[string]any)
+	withoutRole  bool // the network has no Role of its own
 }
 
 func newWorld(t *testing.T, s setup) *world {
@@ -124,7 +125,9 @@ func newWorld(t *testing.T, s setup) *world {
 		s.network(spec)
 	}
 	w.CreateNetwork(t, "demo", spec)
-	w.grantNetwork(t)
+	if !s.withoutRole {
+		w.grantNetwork(t)
+	}
 	if s.names != nil {
 		for _, name := range s.names[:s.replicas] {
 			w.createNode(t, name)

@@ -312,7 +312,7 @@ func (f *fleet) memberDown(t *testing.T) {
 	require.NoError(t, err)
 	require.Subset(t, strings.Fields(string(files)), []string{"rollcall-report/pods.json", "rollcall-report/cluster-b/pods.json", "rollcall-report/cluster-c/errors.txt"})
 
-	f.fails(t, "scale 4", "carol may still be signing")
+	f.fails(t, "plan 4", "carol may still be signing")
 	f.fails(t, "rbac --apply", "applied in only 2 of 3")
 	f.fails(t, "clusters add b", "add --skip c")
 	f.ok(t, "clusters add b --skip c")
@@ -320,7 +320,7 @@ func (f *fleet) memberDown(t *testing.T) {
 	for _, o := range kubetest.ReadManifest(t, "../../../manifests/base/jobs.yaml") {
 		f.sites["b"].Create(t, o)
 	}
-	for _, line := range []string{"replace carol", "upgrade chain:v2"} {
+	for _, line := range []string{"replace carol --yes", "upgrade chain:v2"} {
 		require.Contains(t, f.ok(t, line+" --context b --wait=false"), "submitted")
 	}
 }
