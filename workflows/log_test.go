@@ -3,6 +3,7 @@ package workflows_test
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	wfv1 "github.com/argoproj/argo-workflows/v3/pkg/apis/workflow/v1alpha1"
@@ -75,7 +76,7 @@ func TestEveryTemplateCanBeCalledFromAnotherWorkflow(t *testing.T) {
 		for _, template := range w.Spec.Templates {
 			encoded, err := yaml.Marshal(template)
 			require.NoError(t, err)
-			require.NotContains(t, string(encoded), "workflow.parameters", file)
+			require.Equal(t, template.Name == "submit", strings.Contains(string(encoded), "workflow.parameters"), "%s: %s", file, template.Name)
 			if template.IsPodType() {
 				require.NotEmpty(t, template.ServiceAccountName, file)
 				require.NotNil(t, template.SecurityContext, file)

@@ -8,7 +8,7 @@ spec:
   onExit: notify
   arguments:
     parameters:
-      - {name: validators}
+      - {name: validators, value: ""}
       - {name: ticket, value: none}
       - {name: rpc, value: "http://validator-rpc:26657"}
       - {name: image, value: "busybox:1.37"}

@@ -17,7 +17,7 @@ if [ -z "$argo" ]; then
 fi
 
 kubectl kustomize manifests/base >"$tmp/base.yaml"
-"$argo" lint --offline --strict --no-color "$tmp/base.yaml" workflows/*.yaml
+"$argo" lint --offline --strict --no-color "$tmp/base.yaml" workflows/*.yaml examples/pipeline/workflow.yaml
 for dir in manifests/overlays/*/; do
 	name=$(basename "$dir")
 	kubectl kustomize "$dir" >"$tmp/$name.yaml"

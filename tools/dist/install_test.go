@@ -85,7 +85,7 @@ func TestInstallationOnAnEmptyCluster(t *testing.T) {
 	install, argo := files(t)
 	c.says("default", `CRDs +failed +validatornetworks is not installed`, `fix: kubectl rollcall new definitions`)
 
-	cronJobs := []string{"reconcile", "verify"}
+	cronJobs := []string{"reconcile", "verify", operation.Scale}
 	for _, o := range operation.All {
 		cronJobs = append(cronJobs, string(o.Name))
 	}

@@ -216,34 +216,20 @@ spec:
     - name: submit
       annotations:
         workflows.argoproj.io/description: Runs the template handover with the Workflow's parameters.
-      inputs:
-        parameters:
-          - {name: names}
-          - {name: oldIsStopped, default: "false"}
-          - {name: side, default: ""}
-          - {name: floor, default: ""}
-          - {name: to, default: ""}
-          - {name: network, default: ""}
-          - {name: lockWait, default: 10m}
-          - {name: readyTimeout, default: 10m}
-          - {name: troubleAfter, default: 45s}
-          - {name: dryRun, default: "false"}
-          - {name: user, default: ""}
-          - {name: reason, default: ""}
       steps:
         - - name: run
             template: handover
             arguments:
               parameters:
-                - {name: names, value: "{{inputs.parameters.names}}"}
-                - {name: oldIsStopped, value: "{{inputs.parameters.oldIsStopped}}"}
-                - {name: side, value: "{{inputs.parameters.side}}"}
-                - {name: floor, value: "{{inputs.parameters.floor}}"}
-                - {name: to, value: "{{inputs.parameters.to}}"}
-                - {name: network, value: "{{inputs.parameters.network}}"}
-                - {name: lockWait, value: "{{inputs.parameters.lockWait}}"}
-                - {name: readyTimeout, value: "{{inputs.parameters.readyTimeout}}"}
-                - {name: troubleAfter, value: "{{inputs.parameters.troubleAfter}}"}
-                - {name: dryRun, value: "{{inputs.parameters.dryRun}}"}
-                - {name: user, value: "{{inputs.parameters.user}}"}
-                - {name: reason, value: "{{inputs.parameters.reason}}"}
+                - {name: names, value: "{{workflow.parameters.names}}"}
+                - {name: oldIsStopped, value: "{{workflow.parameters.oldIsStopped}}"}
+                - {name: side, value: "{{workflow.parameters.side}}"}
+                - {name: floor, value: "{{workflow.parameters.floor}}"}
+                - {name: to, value: "{{workflow.parameters.to}}"}
+                - {name: network, value: "{{workflow.parameters.network}}"}
+                - {name: lockWait, value: "{{workflow.parameters.lockWait}}"}
+                - {name: readyTimeout, value: "{{workflow.parameters.readyTimeout}}"}
+                - {name: troubleAfter, value: "{{workflow.parameters.troubleAfter}}"}
+                - {name: dryRun, value: "{{workflow.parameters.dryRun}}"}
+                - {name: user, value: "{{workflow.parameters.user}}"}
+                - {name: reason, value: "{{workflow.parameters.reason}}"}

@@ -198,26 +198,16 @@ spec:
     - name: submit
       annotations:
         workflows.argoproj.io/description: Runs the template recover with the Workflow's parameters.
-      inputs:
-        parameters:
-          - {name: image, default: ""}
-          - {name: network, default: ""}
-          - {name: lockWait, default: 10m}
-          - {name: readyTimeout, default: 10m}
-          - {name: troubleAfter, default: 45s}
-          - {name: dryRun, default: "false"}
-          - {name: user, default: ""}
-          - {name: reason, default: ""}
       steps:
         - - name: run
             template: recover
             arguments:
               parameters:
-                - {name: image, value: "{{inputs.parameters.image}}"}
-                - {name: network, value: "{{inputs.parameters.network}}"}
-                - {name: lockWait, value: "{{inputs.parameters.lockWait}}"}
-                - {name: readyTimeout, value: "{{inputs.parameters.readyTimeout}}"}
-                - {name: troubleAfter, value: "{{inputs.parameters.troubleAfter}}"}
-                - {name: dryRun, value: "{{inputs.parameters.dryRun}}"}
-                - {name: user, value: "{{inputs.parameters.user}}"}
-                - {name: reason, value: "{{inputs.parameters.reason}}"}
+                - {name: image, value: "{{workflow.parameters.image}}"}
+                - {name: network, value: "{{workflow.parameters.network}}"}
+                - {name: lockWait, value: "{{workflow.parameters.lockWait}}"}
+                - {name: readyTimeout, value: "{{workflow.parameters.readyTimeout}}"}
+                - {name: troubleAfter, value: "{{workflow.parameters.troubleAfter}}"}
+                - {name: dryRun, value: "{{workflow.parameters.dryRun}}"}
+                - {name: user, value: "{{workflow.parameters.user}}"}
+                - {name: reason, value: "{{workflow.parameters.reason}}"}

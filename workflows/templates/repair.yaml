@@ -196,28 +196,17 @@ spec:
     - name: submit
       annotations:
         workflows.argoproj.io/description: Runs the template repair with the Workflow's parameters.
-      inputs:
-        parameters:
-          - {name: operation}
-          - {name: validators}
-          - {name: network, default: ""}
-          - {name: afterToken, default: ""}
-          - {name: resume, default: "false"}
-          - {name: readyTimeout, default: 10m}
-          - {name: troubleAfter, default: 45s}
-          - {name: user, default: ""}
-          - {name: reason, default: ""}
       steps:
         - - name: run
             template: repair
             arguments:
               parameters:
-                - {name: operation, value: "{{inputs.parameters.operation}}"}
-                - {name: validators, value: "{{inputs.parameters.validators}}"}
-                - {name: network, value: "{{inputs.parameters.network}}"}
-                - {name: afterToken, value: "{{inputs.parameters.afterToken}}"}
-                - {name: resume, value: "{{inputs.parameters.resume}}"}
-                - {name: readyTimeout, value: "{{inputs.parameters.readyTimeout}}"}
-                - {name: troubleAfter, value: "{{inputs.parameters.troubleAfter}}"}
-                - {name: user, value: "{{inputs.parameters.user}}"}
-                - {name: reason, value: "{{inputs.parameters.reason}}"}
+                - {name: operation, value: "{{workflow.parameters.operation}}"}
+                - {name: validators, value: "{{workflow.parameters.validators}}"}
+                - {name: network, value: "{{workflow.parameters.network}}"}
+                - {name: afterToken, value: "{{workflow.parameters.afterToken}}"}
+                - {name: resume, value: "{{workflow.parameters.resume}}"}
+                - {name: readyTimeout, value: "{{workflow.parameters.readyTimeout}}"}
+                - {name: troubleAfter, value: "{{workflow.parameters.troubleAfter}}"}
+                - {name: user, value: "{{workflow.parameters.user}}"}
+                - {name: reason, value: "{{workflow.parameters.reason}}"}

@@ -248,44 +248,25 @@ spec:
     - name: submit
       annotations:
         workflows.argoproj.io/description: Runs the template resync with the Workflow's parameters.
-      inputs:
-        parameters:
-          - {name: names}
-          - {name: snapshot, default: ""}
-          - {name: sha256, default: ""}
-          - {name: from, default: ""}
-          - {name: deleteFirst, default: "false"}
-          - {name: keepOld, default: "false"}
-          - {name: home, default: ""}
-          - {name: runAs, default: ""}
-          - {name: "yes", default: "false"}
-          - {name: allowPause, default: "false"}
-          - {name: network, default: ""}
-          - {name: lockWait, default: 10m}
-          - {name: readyTimeout, default: 10m}
-          - {name: troubleAfter, default: 45s}
-          - {name: dryRun, default: "false"}
-          - {name: user, default: ""}
-          - {name: reason, default: ""}
       steps:
         - - name: run
             template: resync
             arguments:
               parameters:
-                - {name: names, value: "{{inputs.parameters.names}}"}
-                - {name: snapshot, value: "{{inputs.parameters.snapshot}}"}
-                - {name: sha256, value: "{{inputs.parameters.sha256}}"}
-                - {name: from, value: "{{inputs.parameters.from}}"}
-                - {name: deleteFirst, value: "{{inputs.parameters.deleteFirst}}"}
-                - {name: keepOld, value: "{{inputs.parameters.keepOld}}"}
-                - {name: home, value: "{{inputs.parameters.home}}"}
-                - {name: runAs, value: "{{inputs.parameters.runAs}}"}
-                - {name: "yes", value: "{{inputs.parameters.yes}}"}
-                - {name: allowPause, value: "{{inputs.parameters.allowPause}}"}
-                - {name: network, value: "{{inputs.parameters.network}}"}
-                - {name: lockWait, value: "{{inputs.parameters.lockWait}}"}
-                - {name: readyTimeout, value: "{{inputs.parameters.readyTimeout}}"}
-                - {name: troubleAfter, value: "{{inputs.parameters.troubleAfter}}"}
-                - {name: dryRun, value: "{{inputs.parameters.dryRun}}"}
-                - {name: user, value: "{{inputs.parameters.user}}"}
-                - {name: reason, value: "{{inputs.parameters.reason}}"}
+                - {name: names, value: "{{workflow.parameters.names}}"}
+                - {name: snapshot, value: "{{workflow.parameters.snapshot}}"}
+                - {name: sha256, value: "{{workflow.parameters.sha256}}"}
+                - {name: from, value: "{{workflow.parameters.from}}"}
+                - {name: deleteFirst, value: "{{workflow.parameters.deleteFirst}}"}
+                - {name: keepOld, value: "{{workflow.parameters.keepOld}}"}
+                - {name: home, value: "{{workflow.parameters.home}}"}
+                - {name: runAs, value: "{{workflow.parameters.runAs}}"}
+                - {name: "yes", value: "{{workflow.parameters.yes}}"}
+                - {name: allowPause, value: "{{workflow.parameters.allowPause}}"}
+                - {name: network, value: "{{workflow.parameters.network}}"}
+                - {name: lockWait, value: "{{workflow.parameters.lockWait}}"}
+                - {name: readyTimeout, value: "{{workflow.parameters.readyTimeout}}"}
+                - {name: troubleAfter, value: "{{workflow.parameters.troubleAfter}}"}
+                - {name: dryRun, value: "{{workflow.parameters.dryRun}}"}
+                - {name: user, value: "{{workflow.parameters.user}}"}
+                - {name: reason, value: "{{workflow.parameters.reason}}"}

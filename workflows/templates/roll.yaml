@@ -212,32 +212,19 @@ spec:
     - name: submit
       annotations:
         workflows.argoproj.io/description: Runs the template roll with the Workflow's parameters.
-      inputs:
-        parameters:
-          - {name: names, default: ""}
-          - {name: atOnce, default: "1"}
-          - {name: noRollback, default: "false"}
-          - {name: allowPause, default: "false"}
-          - {name: network, default: ""}
-          - {name: lockWait, default: 10m}
-          - {name: readyTimeout, default: 10m}
-          - {name: troubleAfter, default: 45s}
-          - {name: dryRun, default: "false"}
-          - {name: user, default: ""}
-          - {name: reason, default: ""}
       steps:
         - - name: run
             template: roll
             arguments:
               parameters:
-                - {name: names, value: "{{inputs.parameters.names}}"}
-                - {name: atOnce, value: "{{inputs.parameters.atOnce}}"}
-                - {name: noRollback, value: "{{inputs.parameters.noRollback}}"}
-                - {name: allowPause, value: "{{inputs.parameters.allowPause}}"}
-                - {name: network, value: "{{inputs.parameters.network}}"}
-                - {name: lockWait, value: "{{inputs.parameters.lockWait}}"}
-                - {name: readyTimeout, value: "{{inputs.parameters.readyTimeout}}"}
-                - {name: troubleAfter, value: "{{inputs.parameters.troubleAfter}}"}
-                - {name: dryRun, value: "{{inputs.parameters.dryRun}}"}
-                - {name: user, value: "{{inputs.parameters.user}}"}
-                - {name: reason, value: "{{inputs.parameters.reason}}"}
+                - {name: names, value: "{{workflow.parameters.names}}"}
+                - {name: atOnce, value: "{{workflow.parameters.atOnce}}"}
+                - {name: noRollback, value: "{{workflow.parameters.noRollback}}"}
+                - {name: allowPause, value: "{{workflow.parameters.allowPause}}"}
+                - {name: network, value: "{{workflow.parameters.network}}"}
+                - {name: lockWait, value: "{{workflow.parameters.lockWait}}"}
+                - {name: readyTimeout, value: "{{workflow.parameters.readyTimeout}}"}
+                - {name: troubleAfter, value: "{{workflow.parameters.troubleAfter}}"}
+                - {name: dryRun, value: "{{workflow.parameters.dryRun}}"}
+                - {name: user, value: "{{workflow.parameters.user}}"}
+                - {name: reason, value: "{{workflow.parameters.reason}}"}

@@ -100,9 +100,12 @@ spec:
     - name: [[.Entrypoint]]
       annotations:
         workflows.argoproj.io/description: Runs the template [[.Name]] with the Workflow's parameters.
-[[include "inputs" .Parameters 6]]
       steps:
         - - name: run
             template: [[.Name]]
-[[include "passInputs" .Parameters 12]]
+            arguments:
+              parameters:
+[[- range .Parameters]]
+                - {name: [[yamlName .]], value: "{{workflow.parameters.[[.Name]]}}"}
+[[- end]]
 [[- end]]

@@ -1952,51 +1952,30 @@ spec:
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
   - annotations:
       workflows.argoproj.io/description: Runs the template scale with the Workflow's parameters.
-    inputs:
-      parameters:
-      - name: validators
-      - default: "false"
-        name: abandonDelegations
-      - default: ""
-        name: signedTx
-      - default: ""
-        name: network
-      - default: 10m
-        name: lockWait
-      - default: 10m
-        name: readyTimeout
-      - default: 45s
-        name: troubleAfter
-      - default: "false"
-        name: dryRun
-      - default: ""
-        name: user
-      - default: ""
-        name: reason
     name: submit
     steps:
     - - arguments:
           parameters:
           - name: validators
-            value: '{{"{{"}}inputs.parameters.validators}}'
+            value: '{{"{{"}}workflow.parameters.validators}}'
           - name: abandonDelegations
-            value: '{{"{{"}}inputs.parameters.abandonDelegations}}'
+            value: '{{"{{"}}workflow.parameters.abandonDelegations}}'
           - name: signedTx
-            value: '{{"{{"}}inputs.parameters.signedTx}}'
+            value: '{{"{{"}}workflow.parameters.signedTx}}'
           - name: network
-            value: '{{"{{"}}inputs.parameters.network}}'
+            value: '{{"{{"}}workflow.parameters.network}}'
           - name: lockWait
-            value: '{{"{{"}}inputs.parameters.lockWait}}'
+            value: '{{"{{"}}workflow.parameters.lockWait}}'
           - name: readyTimeout
-            value: '{{"{{"}}inputs.parameters.readyTimeout}}'
+            value: '{{"{{"}}workflow.parameters.readyTimeout}}'
           - name: troubleAfter
-            value: '{{"{{"}}inputs.parameters.troubleAfter}}'
+            value: '{{"{{"}}workflow.parameters.troubleAfter}}'
           - name: dryRun
-            value: '{{"{{"}}inputs.parameters.dryRun}}'
+            value: '{{"{{"}}workflow.parameters.dryRun}}'
           - name: user
-            value: '{{"{{"}}inputs.parameters.user}}'
+            value: '{{"{{"}}workflow.parameters.user}}'
           - name: reason
-            value: '{{"{{"}}inputs.parameters.reason}}'
+            value: '{{"{{"}}workflow.parameters.reason}}'
         name: run
         template: scale
   ttlStrategy:
@@ -2897,47 +2876,28 @@ spec:
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
   - annotations:
       workflows.argoproj.io/description: Runs the template scale-up with the Workflow's parameters.
-    inputs:
-      parameters:
-      - name: validators
-      - default: ""
-        name: signedTx
-      - default: ""
-        name: network
-      - default: 10m
-        name: lockWait
-      - default: 10m
-        name: readyTimeout
-      - default: 45s
-        name: troubleAfter
-      - default: "false"
-        name: dryRun
-      - default: ""
-        name: user
-      - default: ""
-        name: reason
     name: submit
     steps:
     - - arguments:
           parameters:
           - name: validators
-            value: '{{"{{"}}inputs.parameters.validators}}'
+            value: '{{"{{"}}workflow.parameters.validators}}'
           - name: signedTx
-            value: '{{"{{"}}inputs.parameters.signedTx}}'
+            value: '{{"{{"}}workflow.parameters.signedTx}}'
           - name: network
-            value: '{{"{{"}}inputs.parameters.network}}'
+            value: '{{"{{"}}workflow.parameters.network}}'
           - name: lockWait
-            value: '{{"{{"}}inputs.parameters.lockWait}}'
+            value: '{{"{{"}}workflow.parameters.lockWait}}'
           - name: readyTimeout
-            value: '{{"{{"}}inputs.parameters.readyTimeout}}'
+            value: '{{"{{"}}workflow.parameters.readyTimeout}}'
           - name: troubleAfter
-            value: '{{"{{"}}inputs.parameters.troubleAfter}}'
+            value: '{{"{{"}}workflow.parameters.troubleAfter}}'
           - name: dryRun
-            value: '{{"{{"}}inputs.parameters.dryRun}}'
+            value: '{{"{{"}}workflow.parameters.dryRun}}'
           - name: user
-            value: '{{"{{"}}inputs.parameters.user}}'
+            value: '{{"{{"}}workflow.parameters.user}}'
           - name: reason
-            value: '{{"{{"}}inputs.parameters.reason}}'
+            value: '{{"{{"}}workflow.parameters.reason}}'
         name: run
         template: scale-up
   ttlStrategy:
@@ -3863,51 +3823,30 @@ spec:
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
   - annotations:
       workflows.argoproj.io/description: Runs the template scale-down with the Workflow's parameters.
-    inputs:
-      parameters:
-      - name: validators
-      - default: "false"
-        name: abandonDelegations
-      - default: ""
-        name: signedTx
-      - default: ""
-        name: network
-      - default: 10m
-        name: lockWait
-      - default: 10m
-        name: readyTimeout
-      - default: 45s
-        name: troubleAfter
-      - default: "false"
-        name: dryRun
-      - default: ""
-        name: user
-      - default: ""
-        name: reason
     name: submit
     steps:
     - - arguments:
           parameters:
           - name: validators
-            value: '{{"{{"}}inputs.parameters.validators}}'
+            value: '{{"{{"}}workflow.parameters.validators}}'
           - name: abandonDelegations
-            value: '{{"{{"}}inputs.parameters.abandonDelegations}}'
+            value: '{{"{{"}}workflow.parameters.abandonDelegations}}'
           - name: signedTx
-            value: '{{"{{"}}inputs.parameters.signedTx}}'
+            value: '{{"{{"}}workflow.parameters.signedTx}}'
           - name: network
-            value: '{{"{{"}}inputs.parameters.network}}'
+            value: '{{"{{"}}workflow.parameters.network}}'
           - name: lockWait
-            value: '{{"{{"}}inputs.parameters.lockWait}}'
+            value: '{{"{{"}}workflow.parameters.lockWait}}'
           - name: readyTimeout
-            value: '{{"{{"}}inputs.parameters.readyTimeout}}'
+            value: '{{"{{"}}workflow.parameters.readyTimeout}}'
           - name: troubleAfter
-            value: '{{"{{"}}inputs.parameters.troubleAfter}}'
+            value: '{{"{{"}}workflow.parameters.troubleAfter}}'
           - name: dryRun
-            value: '{{"{{"}}inputs.parameters.dryRun}}'
+            value: '{{"{{"}}workflow.parameters.dryRun}}'
           - name: user
-            value: '{{"{{"}}inputs.parameters.user}}'
+            value: '{{"{{"}}workflow.parameters.user}}'
           - name: reason
-            value: '{{"{{"}}inputs.parameters.reason}}'
+            value: '{{"{{"}}workflow.parameters.reason}}'
         name: run
         template: scale-down
   ttlStrategy:
@@ -4184,51 +4123,30 @@ spec:
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
   - annotations:
       workflows.argoproj.io/description: Runs the template remove with the Workflow's parameters.
-    inputs:
-      parameters:
-      - name: names
-      - default: "false"
-        name: abandonDelegations
-      - default: ""
-        name: signedTx
-      - default: ""
-        name: network
-      - default: 10m
-        name: lockWait
-      - default: 10m
-        name: readyTimeout
-      - default: 45s
-        name: troubleAfter
-      - default: "false"
-        name: dryRun
-      - default: ""
-        name: user
-      - default: ""
-        name: reason
     name: submit
     steps:
     - - arguments:
           parameters:
           - name: names
-            value: '{{"{{"}}inputs.parameters.names}}'
+            value: '{{"{{"}}workflow.parameters.names}}'
           - name: abandonDelegations
-            value: '{{"{{"}}inputs.parameters.abandonDelegations}}'
+            value: '{{"{{"}}workflow.parameters.abandonDelegations}}'
           - name: signedTx
-            value: '{{"{{"}}inputs.parameters.signedTx}}'
+            value: '{{"{{"}}workflow.parameters.signedTx}}'
           - name: network
-            value: '{{"{{"}}inputs.parameters.network}}'
+            value: '{{"{{"}}workflow.parameters.network}}'
           - name: lockWait
-            value: '{{"{{"}}inputs.parameters.lockWait}}'
+            value: '{{"{{"}}workflow.parameters.lockWait}}'
           - name: readyTimeout
-            value: '{{"{{"}}inputs.parameters.readyTimeout}}'
+            value: '{{"{{"}}workflow.parameters.readyTimeout}}'
           - name: troubleAfter
-            value: '{{"{{"}}inputs.parameters.troubleAfter}}'
+            value: '{{"{{"}}workflow.parameters.troubleAfter}}'
           - name: dryRun
-            value: '{{"{{"}}inputs.parameters.dryRun}}'
+            value: '{{"{{"}}workflow.parameters.dryRun}}'
           - name: user
-            value: '{{"{{"}}inputs.parameters.user}}'
+            value: '{{"{{"}}workflow.parameters.user}}'
           - name: reason
-            value: '{{"{{"}}inputs.parameters.reason}}'
+            value: '{{"{{"}}workflow.parameters.reason}}'
         name: run
         template: remove
   ttlStrategy:
@@ -4505,51 +4423,30 @@ spec:
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
   - annotations:
       workflows.argoproj.io/description: Runs the template replace with the Workflow's parameters.
-    inputs:
-      parameters:
-      - name: names
-      - default: "false"
-        name: abandonDelegations
-      - default: ""
-        name: signedTx
-      - default: ""
-        name: network
-      - default: 10m
-        name: lockWait
-      - default: 10m
-        name: readyTimeout
-      - default: 45s
-        name: troubleAfter
-      - default: "false"
-        name: dryRun
-      - default: ""
-        name: user
-      - default: ""
-        name: reason
     name: submit
     steps:
     - - arguments:
           parameters:
           - name: names
-            value: '{{"{{"}}inputs.parameters.names}}'
+            value: '{{"{{"}}workflow.parameters.names}}'
           - name: abandonDelegations
-            value: '{{"{{"}}inputs.parameters.abandonDelegations}}'
+            value: '{{"{{"}}workflow.parameters.abandonDelegations}}'
           - name: signedTx
-            value: '{{"{{"}}inputs.parameters.signedTx}}'
+            value: '{{"{{"}}workflow.parameters.signedTx}}'
           - name: network
-            value: '{{"{{"}}inputs.parameters.network}}'
+            value: '{{"{{"}}workflow.parameters.network}}'
           - name: lockWait
-            value: '{{"{{"}}inputs.parameters.lockWait}}'
+            value: '{{"{{"}}workflow.parameters.lockWait}}'
           - name: readyTimeout
-            value: '{{"{{"}}inputs.parameters.readyTimeout}}'
+            value: '{{"{{"}}workflow.parameters.readyTimeout}}'
           - name: troubleAfter
-            value: '{{"{{"}}inputs.parameters.troubleAfter}}'
+            value: '{{"{{"}}workflow.parameters.troubleAfter}}'
           - name: dryRun
-            value: '{{"{{"}}inputs.parameters.dryRun}}'
+            value: '{{"{{"}}workflow.parameters.dryRun}}'
           - name: user
-            value: '{{"{{"}}inputs.parameters.user}}'
+            value: '{{"{{"}}workflow.parameters.user}}'
           - name: reason
-            value: '{{"{{"}}inputs.parameters.reason}}'
+            value: '{{"{{"}}workflow.parameters.reason}}'
         name: run
         template: replace
   ttlStrategy:
@@ -4840,56 +4737,32 @@ spec:
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
   - annotations:
       workflows.argoproj.io/description: Runs the template roll with the Workflow's parameters.
-    inputs:
-      parameters:
-      - default: ""
-        name: names
-      - default: "1"
-        name: atOnce
-      - default: "false"
-        name: noRollback
-      - default: "false"
-        name: allowPause
-      - default: ""
-        name: network
-      - default: 10m
-        name: lockWait
-      - default: 10m
-        name: readyTimeout
-      - default: 45s
-        name: troubleAfter
-      - default: "false"
-        name: dryRun
-      - default: ""
-        name: user
-      - default: ""
-        name: reason
     name: submit
     steps:
     - - arguments:
           parameters:
           - name: names
-            value: '{{"{{"}}inputs.parameters.names}}'
+            value: '{{"{{"}}workflow.parameters.names}}'
           - name: atOnce
-            value: '{{"{{"}}inputs.parameters.atOnce}}'
+            value: '{{"{{"}}workflow.parameters.atOnce}}'
           - name: noRollback
-            value: '{{"{{"}}inputs.parameters.noRollback}}'
+            value: '{{"{{"}}workflow.parameters.noRollback}}'
           - name: allowPause
-            value: '{{"{{"}}inputs.parameters.allowPause}}'
+            value: '{{"{{"}}workflow.parameters.allowPause}}'
           - name: network
-            value: '{{"{{"}}inputs.parameters.network}}'
+            value: '{{"{{"}}workflow.parameters.network}}'
           - name: lockWait
-            value: '{{"{{"}}inputs.parameters.lockWait}}'
+            value: '{{"{{"}}workflow.parameters.lockWait}}'
           - name: readyTimeout
-            value: '{{"{{"}}inputs.parameters.readyTimeout}}'
+            value: '{{"{{"}}workflow.parameters.readyTimeout}}'
           - name: troubleAfter
-            value: '{{"{{"}}inputs.parameters.troubleAfter}}'
+            value: '{{"{{"}}workflow.parameters.troubleAfter}}'
           - name: dryRun
-            value: '{{"{{"}}inputs.parameters.dryRun}}'
+            value: '{{"{{"}}workflow.parameters.dryRun}}'
           - name: user
-            value: '{{"{{"}}inputs.parameters.user}}'
+            value: '{{"{{"}}workflow.parameters.user}}'
           - name: reason
-            value: '{{"{{"}}inputs.parameters.reason}}'
+            value: '{{"{{"}}workflow.parameters.reason}}'
         name: run
         template: roll
   ttlStrategy:
@@ -5849,59 +5722,34 @@ spec:
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
   - annotations:
       workflows.argoproj.io/description: Runs the template handover with the Workflow's parameters.
-    inputs:
-      parameters:
-      - name: names
-      - default: "false"
-        name: oldIsStopped
-      - default: ""
-        name: side
-      - default: ""
-        name: floor
-      - default: ""
-        name: to
-      - default: ""
-        name: network
-      - default: 10m
-        name: lockWait
-      - default: 10m
-        name: readyTimeout
-      - default: 45s
-        name: troubleAfter
-      - default: "false"
-        name: dryRun
-      - default: ""
-        name: user
-      - default: ""
-        name: reason
     name: submit
     steps:
     - - arguments:
           parameters:
           - name: names
-            value: '{{"{{"}}inputs.parameters.names}}'
+            value: '{{"{{"}}workflow.parameters.names}}'
           - name: oldIsStopped
-            value: '{{"{{"}}inputs.parameters.oldIsStopped}}'
+            value: '{{"{{"}}workflow.parameters.oldIsStopped}}'
           - name: side
-            value: '{{"{{"}}inputs.parameters.side}}'
+            value: '{{"{{"}}workflow.parameters.side}}'
           - name: floor
-            value: '{{"{{"}}inputs.parameters.floor}}'
+            value: '{{"{{"}}workflow.parameters.floor}}'
           - name: to
-            value: '{{"{{"}}inputs.parameters.to}}'
+            value: '{{"{{"}}workflow.parameters.to}}'
           - name: network
-            value: '{{"{{"}}inputs.parameters.network}}'
+            value: '{{"{{"}}workflow.parameters.network}}'
           - name: lockWait
-            value: '{{"{{"}}inputs.parameters.lockWait}}'
+            value: '{{"{{"}}workflow.parameters.lockWait}}'
           - name: readyTimeout
-            value: '{{"{{"}}inputs.parameters.readyTimeout}}'
+            value: '{{"{{"}}workflow.parameters.readyTimeout}}'
           - name: troubleAfter
-            value: '{{"{{"}}inputs.parameters.troubleAfter}}'
+            value: '{{"{{"}}workflow.parameters.troubleAfter}}'
           - name: dryRun
-            value: '{{"{{"}}inputs.parameters.dryRun}}'
+            value: '{{"{{"}}workflow.parameters.dryRun}}'
           - name: user
-            value: '{{"{{"}}inputs.parameters.user}}'
+            value: '{{"{{"}}workflow.parameters.user}}'
           - name: reason
-            value: '{{"{{"}}inputs.parameters.reason}}'
+            value: '{{"{{"}}workflow.parameters.reason}}'
         name: run
         template: handover
   ttlStrategy:
@@ -6169,47 +6017,28 @@ spec:
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
   - annotations:
       workflows.argoproj.io/description: Runs the template rotate with the Workflow's parameters.
-    inputs:
-      parameters:
-      - name: names
-      - default: ""
-        name: signedTx
-      - default: ""
-        name: network
-      - default: 10m
-        name: lockWait
-      - default: 10m
-        name: readyTimeout
-      - default: 45s
-        name: troubleAfter
-      - default: "false"
-        name: dryRun
-      - default: ""
-        name: user
-      - default: ""
-        name: reason
     name: submit
     steps:
     - - arguments:
           parameters:
           - name: names
-            value: '{{"{{"}}inputs.parameters.names}}'
+            value: '{{"{{"}}workflow.parameters.names}}'
           - name: signedTx
-            value: '{{"{{"}}inputs.parameters.signedTx}}'
+            value: '{{"{{"}}workflow.parameters.signedTx}}'
           - name: network
-            value: '{{"{{"}}inputs.parameters.network}}'
+            value: '{{"{{"}}workflow.parameters.network}}'
           - name: lockWait
-            value: '{{"{{"}}inputs.parameters.lockWait}}'
+            value: '{{"{{"}}workflow.parameters.lockWait}}'
           - name: readyTimeout
-            value: '{{"{{"}}inputs.parameters.readyTimeout}}'
+            value: '{{"{{"}}workflow.parameters.readyTimeout}}'
           - name: troubleAfter
-            value: '{{"{{"}}inputs.parameters.troubleAfter}}'
+            value: '{{"{{"}}workflow.parameters.troubleAfter}}'
           - name: dryRun
-            value: '{{"{{"}}inputs.parameters.dryRun}}'
+            value: '{{"{{"}}workflow.parameters.dryRun}}'
           - name: user
-            value: '{{"{{"}}inputs.parameters.user}}'
+            value: '{{"{{"}}workflow.parameters.user}}'
           - name: reason
-            value: '{{"{{"}}inputs.parameters.reason}}'
+            value: '{{"{{"}}workflow.parameters.reason}}'
         name: run
         template: rotate
   ttlStrategy:
@@ -6477,47 +6306,28 @@ spec:
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
   - annotations:
       workflows.argoproj.io/description: Runs the template unjail with the Workflow's parameters.
-    inputs:
-      parameters:
-      - name: names
-      - default: ""
-        name: signedTx
-      - default: ""
-        name: network
-      - default: 10m
-        name: lockWait
-      - default: 10m
-        name: readyTimeout
-      - default: 45s
-        name: troubleAfter
-      - default: "false"
-        name: dryRun
-      - default: ""
-        name: user
-      - default: ""
-        name: reason
     name: submit
     steps:
     - - arguments:
           parameters:
           - name: names
-            value: '{{"{{"}}inputs.parameters.names}}'
+            value: '{{"{{"}}workflow.parameters.names}}'
           - name: signedTx
-            value: '{{"{{"}}inputs.parameters.signedTx}}'
+            value: '{{"{{"}}workflow.parameters.signedTx}}'
           - name: network
-            value: '{{"{{"}}inputs.parameters.network}}'
+            value: '{{"{{"}}workflow.parameters.network}}'
           - name: lockWait
-            value: '{{"{{"}}inputs.parameters.lockWait}}'
+            value: '{{"{{"}}workflow.parameters.lockWait}}'
           - name: readyTimeout
-            value: '{{"{{"}}inputs.parameters.readyTimeout}}'
+            value: '{{"{{"}}workflow.parameters.readyTimeout}}'
           - name: troubleAfter
-            value: '{{"{{"}}inputs.parameters.troubleAfter}}'
+            value: '{{"{{"}}workflow.parameters.troubleAfter}}'
           - name: dryRun
-            value: '{{"{{"}}inputs.parameters.dryRun}}'
+            value: '{{"{{"}}workflow.parameters.dryRun}}'
           - name: user
-            value: '{{"{{"}}inputs.parameters.user}}'
+            value: '{{"{{"}}workflow.parameters.user}}'
           - name: reason
-            value: '{{"{{"}}inputs.parameters.reason}}'
+            value: '{{"{{"}}workflow.parameters.reason}}'
         name: run
         template: unjail
   ttlStrategy:
@@ -6859,79 +6669,44 @@ spec:
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
   - annotations:
       workflows.argoproj.io/description: Runs the template resync with the Workflow's parameters.
-    inputs:
-      parameters:
-      - name: names
-      - default: ""
-        name: snapshot
-      - default: ""
-        name: sha256
-      - default: ""
-        name: from
-      - default: "false"
-        name: deleteFirst
-      - default: "false"
-        name: keepOld
-      - default: ""
-        name: home
-      - default: ""
-        name: runAs
-      - default: "false"
-        name: "yes"
-      - default: "false"
-        name: allowPause
-      - default: ""
-        name: network
-      - default: 10m
-        name: lockWait
-      - default: 10m
-        name: readyTimeout
-      - default: 45s
-        name: troubleAfter
-      - default: "false"
-        name: dryRun
-      - default: ""
-        name: user
-      - default: ""
-        name: reason
     name: submit
     steps:
     - - arguments:
           parameters:
           - name: names
-            value: '{{"{{"}}inputs.parameters.names}}'
+            value: '{{"{{"}}workflow.parameters.names}}'
           - name: snapshot
-            value: '{{"{{"}}inputs.parameters.snapshot}}'
+            value: '{{"{{"}}workflow.parameters.snapshot}}'
           - name: sha256
-            value: '{{"{{"}}inputs.parameters.sha256}}'
+            value: '{{"{{"}}workflow.parameters.sha256}}'
           - name: from
-            value: '{{"{{"}}inputs.parameters.from}}'
+            value: '{{"{{"}}workflow.parameters.from}}'
           - name: deleteFirst
-            value: '{{"{{"}}inputs.parameters.deleteFirst}}'
+            value: '{{"{{"}}workflow.parameters.deleteFirst}}'
           - name: keepOld
-            value: '{{"{{"}}inputs.parameters.keepOld}}'
+            value: '{{"{{"}}workflow.parameters.keepOld}}'
           - name: home
-            value: '{{"{{"}}inputs.parameters.home}}'
+            value: '{{"{{"}}workflow.parameters.home}}'
           - name: runAs
-            value: '{{"{{"}}inputs.parameters.runAs}}'
+            value: '{{"{{"}}workflow.parameters.runAs}}'
           - name: "yes"
-            value: '{{"{{"}}inputs.parameters.yes}}'
+            value: '{{"{{"}}workflow.parameters.yes}}'
           - name: allowPause
-            value: '{{"{{"}}inputs.parameters.allowPause}}'
+            value: '{{"{{"}}workflow.parameters.allowPause}}'
           - name: network
-            value: '{{"{{"}}inputs.parameters.network}}'
+            value: '{{"{{"}}workflow.parameters.network}}'
           - name: lockWait
-            value: '{{"{{"}}inputs.parameters.lockWait}}'
+            value: '{{"{{"}}workflow.parameters.lockWait}}'
           - name: readyTimeout
-            value: '{{"{{"}}inputs.parameters.readyTimeout}}'
+            value: '{{"{{"}}workflow.parameters.readyTimeout}}'
           - name: troubleAfter
-            value: '{{"{{"}}inputs.parameters.troubleAfter}}'
+            value: '{{"{{"}}workflow.parameters.troubleAfter}}'
           - name: dryRun
-            value: '{{"{{"}}inputs.parameters.dryRun}}'
+            value: '{{"{{"}}workflow.parameters.dryRun}}'
           - name: user
-            value: '{{"{{"}}inputs.parameters.user}}'
+            value: '{{"{{"}}workflow.parameters.user}}'
           - name: reason
-            value: '{{"{{"}}inputs.parameters.reason}}'
+            value: '{{"{{"}}workflow.parameters.reason}}'
         name: run
         template: resync
   ttlStrategy:
@@ -7198,44 +6973,26 @@ spec:
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
   - annotations:
       workflows.argoproj.io/description: Runs the template recover with the Workflow's parameters.
-    inputs:
-      parameters:
-      - default: ""
-        name: image
-      - default: ""
-        name: network
-      - default: 10m
-        name: lockWait
-      - default: 10m
-        name: readyTimeout
-      - default: 45s
-        name: troubleAfter
-      - default: "false"
-        name: dryRun
-      - default: ""
-        name: user
-      - default: ""
-        name: reason
     name: submit
     steps:
     - - arguments:
           parameters:
           - name: image
-            value: '{{"{{"}}inputs.parameters.image}}'
+            value: '{{"{{"}}workflow.parameters.image}}'
           - name: network
-            value: '{{"{{"}}inputs.parameters.network}}'
+            value: '{{"{{"}}workflow.parameters.network}}'
           - name: lockWait
-            value: '{{"{{"}}inputs.parameters.lockWait}}'
+            value: '{{"{{"}}workflow.parameters.lockWait}}'
           - name: readyTimeout
-            value: '{{"{{"}}inputs.parameters.readyTimeout}}'
+            value: '{{"{{"}}workflow.parameters.readyTimeout}}'
           - name: troubleAfter
-            value: '{{"{{"}}inputs.parameters.troubleAfter}}'
+            value: '{{"{{"}}workflow.parameters.troubleAfter}}'
           - name: dryRun
-            value: '{{"{{"}}inputs.parameters.dryRun}}'
+            value: '{{"{{"}}workflow.parameters.dryRun}}'
           - name: user
-            value: '{{"{{"}}inputs.parameters.user}}'
+            value: '{{"{{"}}workflow.parameters.user}}'
           - name: reason
-            value: '{{"{{"}}inputs.parameters.reason}}'
+            value: '{{"{{"}}workflow.parameters.reason}}'
         name: run
         template: recover
   ttlStrategy:
@@ -7510,46 +7267,28 @@ spec:
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
   - annotations:
       workflows.argoproj.io/description: Runs the template repair with the Workflow's parameters.
-    inputs:
-      parameters:
-      - name: operation
-      - name: validators
-      - default: ""
-        name: network
-      - default: ""
-        name: afterToken
-      - default: "false"
-        name: resume
-      - default: 10m
-        name: readyTimeout
-      - default: 45s
-        name: troubleAfter
-      - default: ""
-        name: user
-      - default: ""
-        name: reason
     name: submit
     steps:
     - - arguments:
           parameters:
           - name: operation
-            value: '{{"{{"}}inputs.parameters.operation}}'
+            value: '{{"{{"}}workflow.parameters.operation}}'
           - name: validators
-            value: '{{"{{"}}inputs.parameters.validators}}'
+            value: '{{"{{"}}workflow.parameters.validators}}'
           - name: network
-            value: '{{"{{"}}inputs.parameters.network}}'
+            value: '{{"{{"}}workflow.parameters.network}}'
           - name: afterToken
-            value: '{{"{{"}}inputs.parameters.afterToken}}'
+            value: '{{"{{"}}workflow.parameters.afterToken}}'
           - name: resume
-            value: '{{"{{"}}inputs.parameters.resume}}'
+            value: '{{"{{"}}workflow.parameters.resume}}'
           - name: readyTimeout
-            value: '{{"{{"}}inputs.parameters.readyTimeout}}'
+            value: '{{"{{"}}workflow.parameters.readyTimeout}}'
           - name: troubleAfter
-            value: '{{"{{"}}inputs.parameters.troubleAfter}}'
+            value: '{{"{{"}}workflow.parameters.troubleAfter}}'
           - name: user
-            value: '{{"{{"}}inputs.parameters.user}}'
+            value: '{{"{{"}}workflow.parameters.user}}'
           - name: reason
-            value: '{{"{{"}}inputs.parameters.reason}}'
+            value: '{{"{{"}}workflow.parameters.reason}}'
         name: run
         template: repair
   ttlStrategy:
