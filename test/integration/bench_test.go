@@ -181,6 +181,7 @@ func crowded(t *testing.T, n int) *world {
 		spec["validators"] = int64(n)
 		spec["safety"] = map[string]any{"maxValidators": int64(n)}
 	}})
+	w.allowRollouts(t)
 	w.enroll(t, c)
 	w.declareAllReady(t, n)
 	return w

@@ -98,6 +98,7 @@ func TestEveryViewOfANetworkHasTheSameVerdict(t *testing.T) {
 		require.Contains(t, status(t), "4 desired, 4 running, 4 in consensus")
 	})
 
+	w.allowRollouts(t)
 	t.Run("a refused run leaves a healthy network ready", func(t *testing.T) {
 		w.must(t, "run", "first", map[string]string{"VALIDATORS": "4"})
 		// On a busy host, votes come late. Only a vote that the chain really lacks excuses a network that is not ready.

@@ -173,6 +173,12 @@ func (w *world) grant(t *testing.T, folder string) {
 	}
 }
 
+// allowRollouts keeps reconcile from reporting and pausing the StatefulSet's rollout.
+func (w *world) allowRollouts(t *testing.T) {
+	t.Helper()
+	w.patchNetwork(t, `{"metadata":{"annotations":{"rollcall.dev/automatic-rollouts":"true"}}}`)
+}
+
 // grantNetwork applies the network's Role, without the creation of pods: this API server has no kubelet that could pull an image.
 func (w *world) grantNetwork(t *testing.T) {
 	t.Helper()

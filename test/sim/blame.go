@@ -166,7 +166,13 @@ func (w *world) checkEviction(v *validator) {
 		return other.container != nil && p != nil && other.container.pod.UID == p.UID && other.faultEnds.After(other.lastFault) &&
 			time.Since(other.lastFault) < resync+4*(w.blockTime()-time.Second)
 	})
-	if w.watching() && w.stopHalts(v) && !w.excused(hidden, "halt: the drain guard has not polled since a fault in a ready pod") {
+	// While all validators sign, the guard releases one that the chain could never spare. Its drain would otherwise never end.
+	allSign := !slices.ContainsFunc(w.chain.Validators(), func(r chainmodel.Validator) bool {
+		return r.Status == chain.Bonded && !w.seemsAvailable(w.operatedBy(r.Operator), r.Key)
+	})
+	neverSpared := allSign && w.quorumNeeds(v, func(*validator, string) bool { return true })
+	if w.watching() && w.stopHalts(v) && !w.excused(neverSpared, "halt: a drain of a set that can never spare the validator") &&
+		!w.excused(hidden, "halt: the drain guard has not polled since a fault in a ready pod") {
 		w.violate(NoHalt, "the drain guard allows the eviction of the pod of %s, without which the chain has no quorum", v.name)
 	}
 }

@@ -46,10 +46,8 @@ func (rs *resyncer) dataURL(
 	if err != nil {
 		return "", err
 	}
-	if err := nodepod.CheckWrapper(rs.session.Layout.Name(source.Ordinal), sourceReports.Prepared); err != nil {
-		return "", err
-	}
-	if !nodepod.UsesWrapper(workload.NodeContainer(source.Pod)) {
+	// A halted chain permits no roll, so the advice is the same for an outdated rollcall-node.
+	if !nodepod.UsesWrapper(workload.NodeContainer(source.Pod)) || nodepod.CheckWrapper(sourceName, sourceReports.Prepared) != nil {
 		return "", fault.New(fault.Refused, "%s runs no rollcall-node that can serve its data", sourceName).
 			WithAdvice("serve the output of %s at a URL, then run: %s",
 				remedy.Kubectl("exec %s -- tar -c -C HOME data", source.Pod.Name).InNamespace(source.Pod.Namespace),
