@@ -181,9 +181,11 @@ func crowded(t *testing.T, n int) *world {
 		spec["validators"] = int64(n)
 		spec["safety"] = map[string]any{"maxValidators": int64(n)}
 	}})
-	w.allowRollouts(t)
+	w.withoutProtections(t)
 	w.enroll(t, c)
 	w.declareAllReady(t, n)
+	w.grant(t, "components/cronjob")
+	w.kubeconfig = w.login(t, "rollcall-reconcile")
 	return w
 }
 

@@ -41,11 +41,17 @@ func (w *world) condition(t *testing.T, kind string) metav1.Condition {
 	return *c
 }
 
+// reconcile runs that step with the account of its CronJob.
+func (w *world) reconcile(t *testing.T) ending {
+	t.Helper()
+	return w.startAs(t, w.login(t, "rollcall-reconcile"), "reconcile", "reconcile", nil).wait(t)
+}
+
 // reconcileUntil reconciles until Ready has a reason.
 func (w *world) reconcileUntil(t *testing.T, reason string) {
 	t.Helper()
 	observe.Until(t, 3*time.Minute, time.Second, "Ready with reason "+reason, func(context.Context) error {
-		e := w.run(t, "reconcile", "reconcile", nil)
+		e := w.reconcile(t)
 		if ready := w.condition(t, v1alpha1.ConditionReady); ready.Reason != reason {
 			return fmt.Errorf("the reason is %s: %s\n%s", ready.Reason, ready.Message, e.log)
 		}
@@ -98,7 +104,8 @@ func TestEveryViewOfANetworkHasTheSameVerdict(t *testing.T) {
 		require.Contains(t, status(t), "4 desired, 4 running, 4 in consensus")
 	})
 
-	w.allowRollouts(t)
+	w.withoutProtections(t)
+	w.grant(t, "components/cronjob")
 	t.Run("a refused run leaves a healthy network ready", func(t *testing.T) {
 		w.must(t, "run", "first", map[string]string{"VALIDATORS": "4"})
 		// On a busy host, votes come late. Only a vote that the chain really lacks excuses a network that is not ready.
@@ -138,7 +145,7 @@ func TestEveryViewOfANetworkHasTheSameVerdict(t *testing.T) {
 		require.Zero(t, w.network(t).Status.Signing)
 		require.Equal(t, "ChainHalted", w.condition(t, v1alpha1.ConditionDrifted).Reason)
 		version := w.network(t).ResourceVersion
-		w.must(t, "reconcile", "reconcile", nil)
+		w.reconcile(t).is(t, 0)
 		require.Equal(t, version, w.network(t).ResourceVersion, "the halt is recorded once")
 
 		require.Regexp(t, `(?s)^The chain is halted.*Ready +False: the chain is halted at height`, status(t))

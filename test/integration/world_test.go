@@ -173,10 +173,10 @@ func (w *world) grant(t *testing.T, folder string) {
 	}
 }
 
-// allowRollouts keeps reconcile from reporting and pausing the StatefulSet's rollout.
-func (w *world) allowRollouts(t *testing.T) {
+// withoutProtections keeps reconcile from pausing the StatefulSet's rollout, and from guarding drains.
+func (w *world) withoutProtections(t *testing.T) {
 	t.Helper()
-	w.patchNetwork(t, `{"metadata":{"annotations":{"rollcall.dev/automatic-rollouts":"true"}}}`)
+	w.patchNetwork(t, `{"metadata":{"annotations":{"rollcall.dev/automatic-rollouts":"true","rollcall.dev/guard":"off"}}}`)
 }
 
 // grantNetwork applies the network's Role, without the creation of pods: this API server has no kubelet that could pull an image.
