@@ -175,11 +175,11 @@ type SafetySpec struct {
 	// violation worse. Repairs are never refused.
 	// +optional
 	Survive DomainKind `json:"survive,omitempty"`
-	// RestartSeconds is how long a validator is expected to be silent while its pod restarts; 15 if absent. Rollcall
-	// uses it to predict whether a restart would get the validator jailed. It assumes a longer time if the pod has a
-	// long termination grace period, or if an earlier restart of the same roll (rolling restart) took longer. If the
-	// grace period alone could get the validator jailed, Rollcall normally refuses the restart. With this field set, it
-	// shortens the grace period instead.
+	// RestartSeconds is how long a validator is expected to be silent while its pod restarts. If absent, it is the time
+	// that the node took for its last start, and at least 15. Rollcall uses it to predict whether a restart would get the
+	// validator jailed. It assumes a longer time if the pod has a long termination grace period, or if an earlier restart
+	// of the same roll (rolling restart) took longer. If the grace period alone could get the validator jailed, Rollcall
+	// normally refuses the restart. With this field set, it shortens the grace period instead.
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=86400
 	// +optional
@@ -639,8 +639,9 @@ type ValidatorNetworkStatus struct {
 	// +listType=atomic
 	// +optional
 	Storage []StorageStatus `json:"storage,omitempty"`
-	// Upgrades are the chain upgrades that Rollcall has started to deploy, newest first.
-	// +kubebuilder:validation:MaxItems=8
+	// Upgrades are the chain upgrades that Rollcall has started to deploy, newest first: the last eight, and any
+	// earlier upgrade that spec.upgrades still lists.
+	// +kubebuilder:validation:MaxItems=72
 	// +listType=atomic
 	// +optional
 	Upgrades []UpgradeStatus `json:"upgrades,omitempty"`

@@ -55,6 +55,12 @@ type Transition struct {
 	// +kubebuilder:validation:MaxLength=253
 	// +optional
 	ToRevision string `json:"toRevision,omitempty"`
+	// ConfigMaps names the pod's ConfigMaps that were edited after its start. A rollback restores their previous content.
+	// +kubebuilder:validation:MaxItems=100
+	// +kubebuilder:validation:items:MaxLength=253
+	// +listType=atomic
+	// +optional
+	ConfigMaps []string `json:"configMaps,omitempty"`
 	// NoRollback is true when FromRevision must not run again, for example after a data migration.
 	// +optional
 	NoRollback bool `json:"noRollback,omitempty"`

@@ -691,6 +691,11 @@ func (in *Transition) DeepCopyInto(out *Transition) {
 		*out = make([]string, len(*in))
 		copy(*out, *in)
 	}
+	if in.ConfigMaps != nil {
+		in, out := &in.ConfigMaps, &out.ConfigMaps
+		*out = make([]string, len(*in))
+		copy(*out, *in)
+	}
 	if in.Resync != nil {
 		in, out := &in.Resync, &out.Resync
 		*out = new(ResyncRequest)

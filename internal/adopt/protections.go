@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/admission"
 	"github.com/rollcall-dev/rollcall/internal/kube/pdb"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/state/configcopy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
@@ -100,6 +102,9 @@ func (p *Proposal) applyProtections(ctx context.Context) error {
 	}
 	if p.existing != nil {
 		return nil
+	}
+	if err := configcopy.Record(ctx, p.clients, p.readyPods, time.Time{}); err != nil {
+		return incomplete("", err)
 	}
 	store := network.Open(p.clients, p.Network.Name)
 	if p.Network.Spec.Clusters != nil {

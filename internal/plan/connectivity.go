@@ -373,9 +373,10 @@ func NextRestartToReconnect(vnet *v1alpha1.ValidatorNetwork, observed *census.Ce
 }
 
 // IsolatedGroups returns the groups of nodes that cannot be contributing to blocks: a group has no peer outside itself,
-// and too little power to commit blocks alone. power has the validators' voting power by ordinal.
-func IsolatedGroups(layout roster.Layout, connections mesh.Mesh, power map[int]int64, total int64) (groups []roster.Ordinals) {
-	for _, group := range connections.AssumingAllSynced().ConnectedGroups(mesh.OutsideConnected) {
+// and too little power to commit blocks alone. power has the validators' voting power by ordinal. The nodes in stopped
+// respond, but relay nothing, and are in no group.
+func IsolatedGroups(layout roster.Layout, connections mesh.Mesh, power map[int]int64, total int64, stopped ...int) (groups []roster.Ordinals) {
+	for _, group := range connections.AssumingAllSynced().ConnectedGroups(mesh.OutsideConnected, stopped...) {
 		groupPower := quorum.Power{Total: total}
 		for _, ordinal := range layout.ValidatorsOf(group.Ordinals) {
 			groupPower.Live += power[ordinal]

@@ -80,7 +80,7 @@ func checkSoleRelayFollower(vnet *v1alpha1.ValidatorNetwork, observed *census.Ce
 	for _, member := range oneNodePerValidator(observed, nil) {
 		if dependents.Has(observed.NodeStates.Layout.ValidatorOf(member.Ordinal)) {
 			cutOff = append(cutOff, member)
-		} else if member.SetEntry != nil && !isDependable(observed, member) {
+		} else if member.SetEntry != nil && !IsDependable(observed, member) {
 			return observed.DisplayName(member.Ordinal) + " to sign from a ready pod: other validators depend on " + observed.DisplayName(sentry.Ordinal), nil
 		}
 	}

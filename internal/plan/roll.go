@@ -196,7 +196,7 @@ func nextValidators(
 		case validator.SetEntry == nil:
 		case !observed.CountsAsLive(validator.Identity.Address) && remaining.Has(validator.Ordinal):
 			notSigning = append(notSigning, validator)
-		case !isDependable(observed, validator) && !guardswitch.DisabledByTest("restart-quorum"):
+		case !IsDependable(observed, validator) && !guardswitch.DisabledByTest("restart-quorum"):
 			unavailable = append(unavailable, validator)
 		case remaining.Has(validator.Ordinal):
 			signing = append(signing, validator)
@@ -279,10 +279,10 @@ func isPossiblySigning(observed *census.Census, validator census.Validator) bool
 		!guardswitch.DisabledByTest("returning-member")
 }
 
-// isDependable is a stricter form of IsAvailable. IsAvailable relies on the signatures in the last commits. If a
-// validator has failed since the last block, those commits still show it as signing. So isDependable also requires that
+// IsDependable is a stricter form of IsAvailable. IsAvailable relies on the signatures in the last commits. If a
+// validator has failed since the last block, those commits still show it as signing. So IsDependable also requires that
 // the validator's node responds, has peers, and has signed since its pod started.
-func isDependable(observed *census.Census, validator census.Validator) bool {
+func IsDependable(observed *census.Census, validator census.Validator) bool {
 	isolated := validator.Node != nil && validator.Node.Peers == 0 &&
 		len(observed.ConsensusSet.Members) > 1 && !guardswitch.DisabledByTest("restart-connectivity")
 	return IsAvailable(observed, validator) && validator.NodeErr == nil && !isolated &&

@@ -12,6 +12,7 @@ import (
 	"encoding/json"
 	"slices"
 
+	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -25,6 +26,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/pullpod"
 	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/configcopy"
 )
 
 // ServiceAccounts are the ServiceAccounts of Rollcall's pods. The first ServiceAccount runs the operations that users start.
@@ -53,6 +55,23 @@ func NetworkGrant(vnet *v1alpha1.ValidatorNetwork, layout roster.Layout) Grant {
 		rules = append(rules, ruleForAllObjects("", "pods/portforward", "get", "create")) // only needed where a firewall blocks the pod proxy
 	}
 	return newGrant(RoleName(vnet.Name), vnet.Namespace, rules, accounts)
+}
+
+// ConfigMapRules returns the permission to copy the ConfigMaps of the pods, and to restore them in a rollback.
+func ConfigMapRules(pods map[int]*corev1.Pod) []rbacv1.PolicyRule {
+	var names []string
+	for _, pod := range pods {
+		for _, name := range configcopy.Names(pod) {
+			names = append(names, name, configcopy.WorkingName(name), configcopy.RejectedName(name))
+		}
+	}
+	slices.Sort(names)
+	return ruleForNames("", "configmaps", names, "create", "patch")
+}
+
+// IsConfigMapRule reports whether a rule is that of ConfigMapRules.
+func IsConfigMapRule(rule rbacv1.PolicyRule) bool {
+	return len(rule.ResourceNames) > 0 && slices.Contains(rule.ResourceNames, configcopy.WorkingName(rule.ResourceNames[0]))
 }
 
 func newGrant(name, namespace string, rules []rbacv1.PolicyRule, accounts []string) Grant {

@@ -88,11 +88,10 @@ func IsPlainRestart(transition *v1alpha1.Transition) bool {
 	return TraitsOf(transition).IsRollingRestart && transition.FromRevision == transition.ToRevision
 }
 
-// CanRollBack reports whether a transition deploys a new revision, and rolls back to the old revision if the node
-// fails.
+// CanRollBack reports whether a transition deploys a new revision or an edited ConfigMap, and undoes that if the node fails.
 func CanRollBack(transition *v1alpha1.Transition) bool {
 	revertibleKind := TraitsOf(transition).IsRollingRestart || TraitsOf(transition).ChangesKey
-	return revertibleKind && transition.FromRevision != transition.ToRevision && !transition.NoRollback
+	return revertibleKind && (transition.FromRevision != transition.ToRevision || len(transition.ConfigMaps) > 0) && !transition.NoRollback
 }
 
 // IsRestartWithRollback is like CanRollBack, but is true only for an ordinary restart, and not for a key change.
@@ -107,7 +106,7 @@ func ChangeKind(transition *v1alpha1.Transition, kind v1alpha1.TransitionKind) {
 	case to.IsRollback:
 		transition.FromRevision, transition.ToRevision = transition.ToRevision, transition.FromRevision
 	case to.IsRollingRestart: // the previous kind's work is done; it only remains to verify that the current pod works
-		transition.FromRevision, transition.NoRollback = transition.ToRevision, true
+		transition.FromRevision, transition.ConfigMaps, transition.NoRollback = transition.ToRevision, nil, true
 		transition.Image, transition.Resync, transition.MinSigningHeight, transition.JailHeight = "", nil, 0, 0
 	}
 	transition.Kind = kind

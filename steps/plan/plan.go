@@ -2,7 +2,8 @@
 // network, before anything is changed.
 //
 // If the run holds the network's lock, the step first completes or reverts the restarts and key changes that earlier
-// runs left unfinished. It also waits for the outcome of those runs' transactions, unless the chain is halted. Apart
+// runs left unfinished. It also waits for the outcome of those runs' transactions, unless the chain is halted. A scale-up
+// also starts the missing pods of staked validators, even if its plan is refused, because those validators are missing blocks. Apart
 // from that, a refused plan changes nothing. An accepted plan is recorded as the network's desired state. A dry run
 // takes no lock and records nothing.
 package plan

@@ -22,6 +22,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/state/configcopy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -65,6 +66,11 @@ func save(ctx context.Context, s *step.Session, _ Config) (step.Result, error) {
 		return step.Result{}, err
 	}
 	s.Network = vnet
+	if started := vnet.Status.LastOperation; started != nil && started.StartedAt != nil {
+		if err := configcopy.Record(ctx, s.Clients, network.ProvenPods(vnet, observed), started.StartedAt.Time); err != nil {
+			s.Warn(remedy.New("a rollback could not restore the nodes' ConfigMaps: %s", step.ErrorAdvice(err)))
+		}
+	}
 	s.RecordEvent(ctx, network.EventNormal, v1alpha1.EventSucceeded, msg)
 	return step.Result{Message: msg}, nil
 }

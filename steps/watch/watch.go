@@ -109,18 +109,19 @@ func (w *watcher) awaitNetwork(ctx context.Context) error {
 
 // watcher reconciles one network continuously.
 type watcher struct {
-	config          Config
-	session         *step.Session
-	reconcile       func(context.Context, reconciler.Options) (reconciler.Outcome, error) // runs one reconciliation
-	metrics         *metrics
-	trigger         chan struct{} // signals that a reconciliation is due; capacity 1
-	podStops        chan struct{} // signals that a pod has stopped; capacity 1
-	ready           atomic.Bool
-	network         atomic.Pointer[v1alpha1.ValidatorNetwork] // as last read, for other goroutines
-	lastStatusWrite reconciler.LastStatusWrite
-	errorBackoff    time.Duration // the current delay between failing reconciliations; 0 unless the last one returned an error
-	lastLoggedDrift string        // the last differences that were logged
-	lastGuardError  string        // the last logged error of the update of the PodDisruptionBudgets (the drain guard)
+	config             Config
+	session            *step.Session
+	reconcile          func(context.Context, reconciler.Options) (reconciler.Outcome, error) // runs one reconciliation
+	metrics            *metrics
+	trigger            chan struct{} // signals that a reconciliation is due; capacity 1
+	podStops           chan struct{} // signals that a pod has stopped; capacity 1
+	ready              atomic.Bool
+	network            atomic.Pointer[v1alpha1.ValidatorNetwork] // as last read, for other goroutines
+	lastStatusWrite    reconciler.LastStatusWrite
+	configMapsCopiedAt time.Time
+	errorBackoff       time.Duration // the current delay between failing reconciliations; 0 unless the last one returned an error
+	lastLoggedDrift    string        // the last differences that were logged
+	lastGuardError     string        // the last logged error of the update of the PodDisruptionBudgets (the drain guard)
 }
 
 func newWatcher(session *step.Session, config Config, reconcileOnce func(context.Context, reconciler.Options) (reconciler.Outcome, error)) *watcher {
@@ -272,7 +273,9 @@ type reconcileResult struct {
 // reconcileAndRecordMetrics runs one reconciliation, and records it in the metrics.
 func (w *watcher) reconcileAndRecordMetrics(ctx context.Context) (r reconcileResult) {
 	start := time.Now()
-	r.Outcome, r.err = w.reconcile(ctx, reconciler.Options{Settings: w.config.Settings, Show: w.logDrift, Recorded: &w.lastStatusWrite, IsWatcher: true})
+	r.Outcome, r.err = w.reconcile(ctx, reconciler.Options{
+		Settings: w.config.Settings, Show: w.logDrift, Recorded: &w.lastStatusWrite, ConfigMapsCopiedAt: &w.configMapsCopiedAt, IsWatcher: true,
+	})
 	if n := w.session.Network; n != nil {
 		w.network.Store(n.DeepCopy())
 		r.keyReturned = network.KeyReturned(n) != ""

@@ -59,7 +59,7 @@ func (w *world) replaceEnv() {
 	if !w.PrunedEnv {
 		return
 	}
-	w.cluster.Put(cluster.ConfigMaps, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: envName(w.template.edits)}})
+	w.cluster.Put(cluster.ConfigMaps, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: envName(w.template.edits)}, Immutable: new(true)})
 	if w.template.edits > 0 {
 		w.cluster.Remove(cluster.ConfigMaps, envName(w.template.edits-1))
 	}

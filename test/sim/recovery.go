@@ -51,6 +51,7 @@ func (w *world) injectDamage(a history.Action, v *validator) {
 		c.node.Failure = v.disk.Damage
 	case history.LoseVolume:
 		c.exit(exitFailure, "the volume is gone")
+		v.cluster.RecreateClaim("data-" + v.pod)
 		v.cluster.Evict(p)
 		v.lostState, v.result.ID = max(v.lostState, v.disk.Signed), ""
 		v.disk, v.diskKey = chainmodel.Disk{}, ""

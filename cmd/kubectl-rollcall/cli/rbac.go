@@ -25,13 +25,14 @@ func (o *globalOptions) rbacCommand() *cobra.Command {
 		Use:   "rbac",
 		Short: "Print or apply the Role that gives Rollcall access to a network",
 		Long: `Prints a Role and a RoleBinding for Rollcall's ServiceAccounts. The Role names the
-network's StatefulSets, pods and Secrets. No installation file overwrites it.
+network's StatefulSets, pods, Secrets and ConfigMaps. No installation file overwrites it.
 If a pod does not show where its node keeps the data, a second Role permits the inspection
 of its volumes. Only a cluster administrator can apply that Role.
 
-Apply it again after you add names to the network, raise spec.safety.maxValidators, or
-retire validators of a shared StatefulSet. With validators in several clusters, every member
-needs the same objects, and --apply covers all of them.`,
+Apply it again after you add names to the network or ConfigMaps to its pods, raise
+spec.safety.maxValidators, or retire validators of a shared StatefulSet.
+With validators in several clusters, every member needs the same objects, and --apply
+covers all of them.`,
 		Example: `  kubectl rollcall rbac --apply
   kubectl rollcall rbac > role.yaml   # for Git`,
 		Args: cobra.NoArgs,
@@ -50,6 +51,9 @@ needs the same objects, and --apply covers all of them.`,
 			// The first Role is also needed before the workloads exist, so an error only omits the second.
 			states, err := workload.NewAllowingUnreadable(session.Clients, validatorNetwork).List(cmd.Context())
 			session.Network = validatorNetwork
+			if err == nil {
+				grants[0].Role.Rules = append(grants[0].Role.Rules, rbac.ConfigMapRules(states.Pods())...)
+			}
 			if err == nil && session.RestartChecker(states).AnyNeedsInspection(cmd.Context()) {
 				grants = append(grants, rbac.InspectionGrant(validatorNetwork, layout))
 			}

@@ -242,6 +242,27 @@ func StartedAt(pod *corev1.Pod) (at time.Time) {
 	return at
 }
 
+// longestStart bounds StartDuration. Kubernetes records only when a pod last became ready, so a longer time usually comes from a later
+// loss of readiness, or from the node's first sync.
+const longestStart = 10 * time.Minute
+
+// StartDuration returns how long a ready pod's init containers and node took to start; 0 if that is unknown.
+func StartDuration(pod *corev1.Pod) time.Duration {
+	if !IsReady(pod) || NodeContainerStatus(pod).State.Running == nil {
+		return 0
+	}
+	duration := ReadyCondition(pod).LastTransitionTime.Sub(NodeContainerStatus(pod).State.Running.StartedAt.Time)
+	for _, container := range pod.Status.InitContainerStatuses {
+		if run := container.State.Terminated; run != nil {
+			duration += run.FinishedAt.Sub(run.StartedAt.Time)
+		}
+	}
+	if duration > longestStart {
+		return 0
+	}
+	return max(0, duration)
+}
+
 // SetupTime returns how long a scheduled pod has waited for its volumes and its sandbox; 0 if that is unknown. After a restart
 // of a container, the condition may be that of a later sandbox.
 func SetupTime(pod *corev1.Pod) time.Duration {

@@ -67,7 +67,7 @@ func (f *Planner) ProvenRevision(node int) string {
 // replacedWithoutRollback reports whether a node's pod was replaced by a transition that is never rolled back, such as an
 // upgrade or a recovery.
 func replacedWithoutRollback(pending *v1alpha1.Transition, state workload.NodeState) bool {
-	withoutTrial := transition.TraitsOf(pending).RestartsAtHalt || transition.TraitsOf(pending).ReplacesData && pending.NoRollback
+	withoutTrial := transition.TraitsOf(pending).RestartsAtHalt || transition.TraitsOf(pending).ReplacesData && pending.NoRollback && workload.UnpullableImage(state.Pod) == ""
 	return withoutTrial && state.Pod != nil && string(state.Pod.UID) != pending.Pod
 }
 

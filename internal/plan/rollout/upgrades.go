@@ -12,22 +12,14 @@ import (
 
 // FutureUpgrades returns the entries of spec.upgrades that have not started. An upgrade has started if
 // status.upgrades has a record of it.
-//
-// status.upgrades drops its oldest records when it is full, so a long-past upgrade can lack a record too. If that
-// list is full, a spec entry therefore also counts as started if it is listed before an entry that has a record.
 func FutureUpgrades(vnet *v1alpha1.ValidatorNetwork) (future []v1alpha1.UpgradeSpec) {
 	for _, entry := range vnet.Spec.Upgrades {
 		if network.UpgradeRecord(vnet, entry.Name) == nil {
 			future = append(future, entry)
-		} else if len(vnet.Status.Upgrades) >= maxUpgradeRecords {
-			future = nil
 		}
 	}
 	return future
 }
-
-// maxUpgradeRecords is how many upgrades the status keeps.
-const maxUpgradeRecords = 8
 
 // UpgradeThatOutdates returns the started upgrade that has made a revision or an image outdated, or nil. The revision
 // or image is from before that upgrade, and cannot run above its height. Either argument may be empty.

@@ -24,7 +24,7 @@ const (
 	maxHistory         = 20
 	maxRevisions       = 32
 	maxUpgradeSpecs    = 64
-	maxUpgradeStatuses = 8
+	maxUpgradeStatuses = 72
 )
 
 // RestoredNetwork returns the ValidatorNetwork that results from restoring the document. existing is the network in the

@@ -1,6 +1,7 @@
 package network
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/rollcall-dev/rollcall/internal/textfile"
@@ -41,6 +42,38 @@ func convertExternalNote(object map[string]any) (changed bool) {
 		}
 	}
 	return changed
+}
+
+// restoreUpgradeRecords adds the records that a status of at most eight upgrades has dropped. Those are the entries of spec.upgrades on the
+// far side of the oldest record, in whichever order the user has listed them. Their heights are lost.
+func restoreUpgradeRecords(object map[string]any) (changed bool) {
+	records := statusList(object, "upgrades")
+	if _, isCurrent, _ := unstructured.NestedFieldNoCopy(object, "status", "crdRevision"); isCurrent || len(records) != recentUpgrades {
+		return false
+	}
+	entries, _, _ := unstructured.NestedSlice(object, "spec", "upgrades")
+	nameOf := func(item any) any {
+		fields, _ := item.(map[string]any)
+		return fields["name"]
+	}
+	indexIn := func(list []any, item any) int {
+		return slices.IndexFunc(list, func(other any) bool { return nameOf(other) == nameOf(item) })
+	}
+	newest, oldest := indexIn(entries, records[0]), indexIn(entries, records[len(records)-1])
+	if oldest < 0 {
+		return false
+	}
+	older := entries[oldest+1:]
+	if newest < 0 || newest > oldest {
+		older = entries[:oldest]
+		slices.Reverse(older)
+	}
+	for _, entry := range older {
+		if indexIn(records, entry) < 0 {
+			records = append(records, map[string]any{"name": nameOf(entry), "height": int64(0), "applied": true, "unvoted": true})
+		}
+	}
+	return len(records) > recentUpgrades && unstructured.SetNestedSlice(object, records, "status", "upgrades") == nil
 }
 
 // statusList returns a list of the status. Its entries are not copies.

@@ -2,6 +2,9 @@ package network
 
 import (
 	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
@@ -79,7 +82,8 @@ func observeRevisions(n *v1alpha1.ValidatorNetwork, observed *census.Census) {
 			case state.Pod == nil && !state.ExpectsPod:
 				delete(n.Status.ProvenRevisions, name)
 			case stored != "" && node.StakingRecord.Status == chain.Jailed: // the pod's revision may be the cause of the jailing
-			case state.PodRevision != "" && isNodeWorking(observed, node):
+			case stored != "" && IsRevisionFailed(n, state.PodRevision): // only a roll can disprove a failure
+			case state.PodRevision != "" && isProven(n, observed, node):
 				const migrated = false
 				recordProvenRevision(n, name, stored, state.PodRevision, migrated)
 			}
@@ -87,18 +91,32 @@ func observeRevisions(n *v1alpha1.ValidatorNetwork, observed *census.Census) {
 	}
 }
 
-// isNodeWorking reports whether a chain node works with its current pod. A validator in the consensus set must have
-// signed a block from that pod. A node only needs to be synced if it is outside the consensus set, or if it shares its
-// remote signer with other nodes.
-func isNodeWorking(observed *census.Census, node census.Validator) bool {
-	if !workload.IsReady(node.Pod) {
+// isProven reports whether a pod has passed the proof of a restart: it has stayed ready for the trial, and its validator
+// has signed spec.safety.signedBlocks blocks from it. A node only needs to be synced if it is outside the consensus set, or if it
+// shares its remote signer with other nodes.
+func isProven(n *v1alpha1.ValidatorNetwork, observed *census.Census, node census.Validator) bool {
+	trial := time.Duration(max(n.Spec.Safety.TrialSeconds, observed.NodeStates.ByOrdinal[node.Ordinal].MinReadySeconds)) * time.Second
+	if !workload.IsReady(node.Pod) || trial > 0 && observed.TakenAt.Sub(workload.ReadyCondition(node.Pod).LastTransitionTime.Time) < trial {
 		return false
 	}
 	if node.SetEntry != nil && !node.SharesSigner {
-		return observed.HasSignedSinceStart(node.Identity.Address, workload.StartedAt(node.Pod), 1)
+		return observed.HasSignedSinceStart(node.Identity.Address, workload.StartedAt(node.Pod), max(1, census.RequiredSignedBlocks(n)))
 	}
 	synced, _ := observed.IsSynced(&node)
 	return synced
+}
+
+// ProvenPods returns the pods that have passed the proof of a restart. It returns none while a change is unfinished.
+func ProvenPods(n *v1alpha1.ValidatorNetwork, observed *census.Census) (pods []*corev1.Pod) {
+	if len(NodesInTransition(n)) > 0 {
+		return nil
+	}
+	for _, node := range observed.AllNodes() {
+		if node.StakingRecord.Status != chain.Jailed && isProven(n, observed, node) {
+			pods = append(pods, node.Pod)
+		}
+	}
+	return pods
 }
 
 // withNewest moves or adds a revision to the front of a list, within the CRD's limit.

@@ -17,7 +17,7 @@ type SchemaUpgrade func(object map[string]any) bool
 
 // SchemaUpgrades are applied, in this order, to every object that is read. Add new upgrades at the end.
 // The first is no conversion: it keeps status.roster, the list of validators, in the order of spec.workload.names.
-var SchemaUpgrades = []SchemaUpgrade{renumberRoster, convertOperations, convertExternalNote}
+var SchemaUpgrades = []SchemaUpgrade{renumberRoster, convertOperations, convertExternalNote, restoreUpgradeRecords}
 
 // renumberRoster sets the ordinal of each entry in status.roster to the index of its name in spec.workload.names. A
 // validator whose name was removed from that list is numbered after the listed validators, and such validators keep

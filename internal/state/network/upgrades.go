@@ -15,10 +15,11 @@ import (
 // This file maintains the chain upgrades. An entry of spec.upgrades requests an upgrade, and a record of
 // status.upgrades tracks its progress.
 
-// The CRD's limits for spec.upgrades and status.upgrades.
 const (
+	// maxUpgradeEntries is the CRD's limit for spec.upgrades.
 	maxUpgradeEntries = 64
-	maxUpgradeRecords = 8
+	// recentUpgrades is the number of records that status.upgrades keeps regardless of spec.upgrades.
+	recentUpgrades = 8
 )
 
 // SetUpgradeEntry adds an entry to spec.upgrades, or replaces the entry with the same name. Like an edit by a user, it
@@ -66,7 +67,14 @@ func SetUpgradeRecord(n *v1alpha1.ValidatorNetwork, record v1alpha1.UpgradeStatu
 		return
 	}
 	n.Status.Upgrades = slices.Insert(n.Status.Upgrades, 0, *record.DeepCopy())
-	n.Status.Upgrades = n.Status.Upgrades[:min(len(n.Status.Upgrades), maxUpgradeRecords)]
+	// An entry of spec.upgrades keeps its record, because it would otherwise be a future upgrade.
+	var kept []v1alpha1.UpgradeStatus
+	for i, record := range n.Status.Upgrades {
+		if i < recentUpgrades || UpgradeEntry(n, record.Name) != nil {
+			kept = append(kept, record)
+		}
+	}
+	n.Status.Upgrades = kept
 }
 
 // SetUpgradeUnprepared sets the UpgradeUnprepared condition, and reports whether it changed. An empty reason clears it.

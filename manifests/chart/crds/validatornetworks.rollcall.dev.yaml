@@ -331,11 +331,11 @@ spec:
                     type: boolean
                   restartSeconds:
                     description: |-
-                      RestartSeconds is how long a validator is expected to be silent while its pod restarts; 15 if absent. Rollcall
-                      uses it to predict whether a restart would get the validator jailed. It assumes a longer time if the pod has a
-                      long termination grace period, or if an earlier restart of the same roll (rolling restart) took longer. If the
-                      grace period alone could get the validator jailed, Rollcall normally refuses the restart. With this field set, it
-                      shortens the grace period instead.
+                      RestartSeconds is how long a validator is expected to be silent while its pod restarts. If absent, it is the time
+                      that the node took for its last start, and at least 15. Rollcall uses it to predict whether a restart would get the
+                      validator jailed. It assumes a longer time if the pod has a long termination grace period, or if an earlier restart
+                      of the same roll (rolling restart) took longer. If the grace period alone could get the validator jailed, Rollcall
+                      normally refuses the restart. With this field set, it shortens the grace period instead.
                     format: int32
                     maximum: 86400
                     minimum: 1
@@ -1004,6 +1004,16 @@ spec:
                               format: date-time
                               type: string
                           type: object
+                        configMaps:
+                          description: ConfigMaps names the pod's ConfigMaps that
+                            were edited after its start. A rollback restores their
+                            previous content.
+                          items:
+                            maxLength: 253
+                            type: string
+                          maxItems: 100
+                          type: array
+                          x-kubernetes-list-type: atomic
                         dependents:
                           description: |-
                             Dependents is set if the restarted node is not a validator but, for example, a sentry. It lists the validators
@@ -1818,6 +1828,16 @@ spec:
                                     format: date-time
                                     type: string
                                 type: object
+                              configMaps:
+                                description: ConfigMaps names the pod's ConfigMaps
+                                  that were edited after its start. A rollback restores
+                                  their previous content.
+                                items:
+                                  maxLength: 253
+                                  type: string
+                                maxItems: 100
+                                type: array
+                                x-kubernetes-list-type: atomic
                               dependents:
                                 description: |-
                                   Dependents is set if the restarted node is not a validator but, for example, a sentry. It lists the validators
@@ -2244,6 +2264,16 @@ spec:
                               format: date-time
                               type: string
                           type: object
+                        configMaps:
+                          description: ConfigMaps names the pod's ConfigMaps that
+                            were edited after its start. A rollback restores their
+                            previous content.
+                          items:
+                            maxLength: 253
+                            type: string
+                          maxItems: 100
+                          type: array
+                          x-kubernetes-list-type: atomic
                         dependents:
                           description: |-
                             Dependents is set if the restarted node is not a validator but, for example, a sentry. It lists the validators
@@ -2562,8 +2592,9 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               upgrades:
-                description: Upgrades are the chain upgrades that Rollcall has started
-                  to deploy, newest first.
+                description: |-
+                  Upgrades are the chain upgrades that Rollcall has started to deploy, newest first: the last eight, and any
+                  earlier upgrade that spec.upgrades still lists.
                 items:
                   description: UpgradeStatus is a chain upgrade for which at least
                     one node has halted.
@@ -2626,7 +2657,7 @@ spec:
                   - height
                   - name
                   type: object
-                maxItems: 8
+                maxItems: 72
                 type: array
                 x-kubernetes-list-type: atomic
               validators:

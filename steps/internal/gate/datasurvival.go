@@ -2,7 +2,10 @@ package gate
 
 import (
 	"context"
+	"slices"
 	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -116,12 +119,13 @@ func (b *Baselines) checkNodeData(ctx context.Context, nodeStates *workload.Node
 		result = dataKept
 	}
 	switch {
-	case result == dataLost && knownToBeKept && restartcheck.IsDataLossAccepted(session.Network, nodeStates.Layout.Name(ordinal)):
-		// A user has reset this node on purpose. The loss says nothing about its volumes, so status.storage is not
-		// changed.
-		return b.reportLoss(ctx, ordinal, v1alpha1.StorageStatus{}, startHeight)
 	case result == dataLost:
-		return b.reportLoss(ctx, ordinal, record, startHeight)
+		accepted := restartcheck.IsDataLossAccepted(session.Network, nodeStates.Layout.Name(ordinal))
+		// If a user has reset this node on purpose, the loss says nothing about its mounts, so status.storage is not changed.
+		if accepted && knownToBeKept || record.Layout != "" && b.hasNewClaim(ctx, ordinal, node) {
+			record, accepted = v1alpha1.StorageStatus{}, true
+		}
+		return b.reportLoss(ctx, ordinal, record, startHeight, accepted)
 	case result == dataKept && !knownToBeKept:
 		record.KeptSince = new(node.Pod.CreationTimestamp)
 		if err := b.recordStorageStatus(ctx, record, func(*v1alpha1.ValidatorNetwork) {}); err != nil {
@@ -131,6 +135,15 @@ func (b *Baselines) checkNodeData(ctx context.Context, nodeStates *workload.Node
 	}
 	b.dataChecked[node.Pod.UID] = result != nodeNotStarted
 	return nil
+}
+
+// hasNewClaim reports whether the StatefulSet has created a claim with a node's new pod, because the previous claim was deleted.
+func (b *Baselines) hasNewClaim(ctx context.Context, ordinal int, node workload.NodeState) bool {
+	clients, pod, previous := b.gate.session.ClientsOf(ordinal), node.Pod, b.gate.PendingTransition(ordinal).Before.PodCreated
+	return previous != nil && slices.ContainsFunc(node.VolumeClaimNames, func(name string) bool {
+		claim, err := clients.Kube.CoreV1().PersistentVolumeClaims(clients.Namespace).Get(ctx, name+"-"+pod.Name, metav1.GetOptions{})
+		return err == nil && pod.CreationTimestamp.Sub(claim.CreationTimestamp.Time) < claim.CreationTimestamp.Sub(previous.Time)
+	})
 }
 
 // hasSetAsideOutdatedData reports whether the node has started without its data on purpose. If the data is far behind the
@@ -148,7 +161,7 @@ func (b *Baselines) hasSetAsideOutdatedData(ctx context.Context, pod *corev1.Pod
 // reportLoss records a data loss, and returns it as an error unless a user has accepted the loss. It clears the data
 // height in the node's baseline, so that a later run does not report the loss again, and can verify the node once it
 // has synced.
-func (b *Baselines) reportLoss(ctx context.Context, ordinal int, record v1alpha1.StorageStatus, startHeight int64) error {
+func (b *Baselines) reportLoss(ctx context.Context, ordinal int, record v1alpha1.StorageStatus, startHeight int64, accepted bool) error {
 	session, restart, name := b.gate.session, b.gate.PendingTransition(ordinal), b.gate.session.Layout.Name(ordinal)
 	loss := fault.New(fault.TimedOut, "%s has lost its chain data in the restart: its node started again at height %d", name, startHeight)
 	advice := remedy.New("delete no other pod; check that the start script keeps the data, and %s", restartcheck.PersistDataAdvice(session.Network, name))
@@ -156,7 +169,6 @@ func (b *Baselines) reportLoss(ctx context.Context, ordinal int, record v1alpha1
 		advice = remedy.New("find out why its volume was empty; %s once the node has synced, or run: %s",
 			remedy.Wait.WithText("reconcile completes the restart"), remedy.Resync(name))
 	}
-	accepted := restartcheck.IsDataLossAccepted(session.Network, name)
 	record.LostBy, record.KeptSince, restart.Before.DataHeight = name, nil, 0
 	err := b.recordStorageStatus(ctx, record, func(n *v1alpha1.ValidatorNetwork) {
 		network.SetTransition(n, ordinal, restart)

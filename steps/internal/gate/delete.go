@@ -115,7 +115,7 @@ func (d deleter) replacePods(ctx context.Context, deletions []PodDeletion, refus
 			return err
 		case d.deadline.IsZero(): // the checks never expire
 		case chainResumed:
-			return fault.New(fault.Transient, "the chain has continued since the restart of %s", d.nodeStates.Layout.Name(firstNode)).
+			return fault.New(fault.Transient, "%w since the restart of %s", errChainResuming, d.nodeStates.Layout.Name(firstNode)).
 				Wrap(workload.ErrChecksExpired)
 		default: // the checks stay valid while the chain is halted
 			d.deadline = d.deadline.Add(time.Since(startedAt))

@@ -30,6 +30,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -53,8 +54,9 @@ type Gate struct {
 	// call of TakeCensusWithPeers.
 	WorkingNodes roster.Ordinals
 
-	slowestRestart    time.Duration // the longest downtime of a completed restart, if it was longer than expected
-	deadlineExtension time.Duration // added to MaxCheckAge if the checks have expired before a slow API server deleted the pod
+	slowestRestart    time.Duration // the longest measured start or restart, if it was longer than expected
+	slowRestartAdvice remedy.Advice // what the user can do if that time makes a restart too risky
+	deadlineExtension time.Duration // added to MaxCheckAge for the attempt after a slow API server has let the checks expire
 	// imagesCheckedAt holds the time at which the images of each pod's successor were last found to be pullable.
 	imagesCheckedAt map[replacementKey]time.Time
 	// jailRefusals holds, for each pod, the refusal of the last jail check at which its validator was signing; nil if it passed.

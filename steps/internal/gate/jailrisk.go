@@ -32,6 +32,7 @@ func (g *Gate) CheckJailRisk(ctx context.Context, observed *census.Census, valid
 	if observed.IsDownButCovered(validator) {
 		return nil // this chain node is down, and its validator signs through another node
 	}
+	g.expectLastStart(ctx, validator.Pod)
 	if validator.IsFollower() { // a non-validator node, such as a sentry
 		return g.checkFollowerJailRisk(ctx, observed, validator, restart)
 	}
@@ -170,7 +171,7 @@ func (g *Gate) jailRiskAdvice(timeUntilJailed, grace, outage time.Duration) reme
 		advice = remedy.New("if the node stops well within its grace period of %s, set spec.safety.restartSeconds to the time of a restart; otherwise %s",
 			grace, advice)
 	case outage == g.slowestRestart:
-		advice = remedy.New("an earlier restart of this run took that long; find out why, then %s", remedy.RunCommandAgain)
+		advice = remedy.New("%s; or %s", g.slowRestartAdvice, remedy.RaiseSlashingWindow.WithText("raise the chain's signed_blocks_window"))
 	}
 	return advice
 }

@@ -2,16 +2,20 @@ package gate
 
 import (
 	"cmp"
+	"context"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
 	"github.com/rollcall-dev/rollcall/internal/guardswitch"
+	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/transition"
 )
 
@@ -41,9 +45,28 @@ func (g *Gate) RecordRestartDuration(observed *census.Census, validator *census.
 	missed := firstSignedHeight - 1 - restart.Height
 	if duration := time.Duration(missed) * observed.BlockInterval; duration > g.RestartTime() {
 		g.slowestRestart = duration
+		g.slowRestartAdvice = remedy.New("an earlier restart of this run took that long; find out why, then %s", remedy.RunCommandAgain)
 		g.session.Log.Info("the next restarts are expected to take longer", "validator",
 			g.session.LogID(validator.Ordinal), "missed", census.FormatBlocks(int(missed), observed.BlockInterval))
 	}
+}
+
+// expectLastStart makes the gate expect a restart to take as long as the last start of a pod, unless the user has specified that time.
+func (g *Gate) expectLastStart(ctx context.Context, pod *corev1.Pod) {
+	duration := workload.StartDuration(pod)
+	if g.session.Network.Spec.Safety.RestartSeconds > 0 || duration <= g.RestartTime() {
+		return
+	}
+	// rollcall-node fetches the chain in a start without data, and in a resync. A restart does not repeat that.
+	if nodepod.UsesWrapper(workload.NodeContainer(pod)) {
+		log, _ := workload.LogHead(ctx, g.session.Clients, pod)
+		if height, _ := nodelog.HeightAtStartup(log); height == 0 || nodeapi.ParseReports(log).Sync != nil {
+			return
+		}
+	}
+	g.slowestRestart = duration
+	g.slowRestartAdvice = remedy.New("pod %s took that long to become ready; if a restart is faster, %s", pod.Name,
+		remedy.SetFieldTask("put its time into", "spec.safety.restartSeconds"))
 }
 
 // timeUntilJail returns the time from the start of a restart until the chain jails the validator.

@@ -13,6 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/configcopy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/internal/step/precondition"
@@ -96,7 +97,13 @@ func PlanRestart(
 		return nil, fault.New(fault.Refused, "%s has no pod to restart, because it has not been started", observed.DisplayName(validator.Ordinal)).
 			WithAdvice("finish the scale-up first: %s", remedy.Scale(len(session.DesiredValidators)))
 	}
-	err := precondition.CheckAll(ctx, precondition.Subject{
+	var err error
+	if options.Purpose == "" && !restart.NoRollback {
+		if restart.ConfigMaps, err = configcopy.Changed(ctx, session.ClientsOf(validator.Ordinal), node.Pod); err != nil {
+			return nil, err
+		}
+	}
+	err = precondition.CheckAll(ctx, precondition.Subject{
 		Session: session, Ordinal: validator.Ordinal, Purpose: cmp.Or(options.Purpose, precondition.Restart), Action: precondition.Replace,
 		NodeStates: observed.NodeStates, Revision: restart.ToRevision, PlannedTransition: restart,
 		Plan: &precondition.Plan{Census: observed, Restart: RestartCheckInput(validator.Ordinal, restart), NextUpgrade: options.NextUpgrade},

@@ -112,11 +112,12 @@ func (g *Gate) checkAndStop(ctx context.Context, request StopRequest, nodes rost
 	default:
 		err = stopper.replacePods(ctx, stopper.pendingDeletions(nodes), refused)
 	}
-	// The checks have expired before the pod was deleted, for example because the API server is slow. If the API server
-	// is always this slow, every further attempt would expire too, and no pod could ever restart. So keep the checks
-	// valid for longer from now on.
-	if errors.Is(err, workload.ErrChecksExpired) && !errors.Is(err, errChainResuming) {
-		g.deadlineExtension += MaxCheckAge
+	// If the API server is always this slow, every further attempt would expire too. So the next attempt gets more time.
+	switch {
+	case err == nil:
+		g.deadlineExtension = 0
+	case errors.Is(err, workload.ErrChecksExpired) && !errors.Is(err, errChainResuming):
+		g.deadlineExtension = MaxCheckAge
 	}
 	return err
 }

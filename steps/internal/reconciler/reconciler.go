@@ -17,6 +17,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/plan/drift"
+	"github.com/rollcall-dev/rollcall/internal/state/configcopy"
 	"github.com/rollcall-dev/rollcall/internal/state/lock"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -45,6 +46,8 @@ type Options struct {
 	// several clusters, this keeps two watchers from overwriting each other's status again and again. It is nil for a
 	// single reconciliation.
 	Recorded *LastStatusWrite
+	// ConfigMapsCopiedAt is when a watcher last copied the nodes' ConfigMaps. It is nil for a single reconciliation.
+	ConfigMapsCopiedAt *time.Time
 	// IsWatcher is true for the frequent reconciliations of a watcher, which read only some of the Secrets each time.
 	IsWatcher bool
 }
@@ -178,7 +181,19 @@ func detectDrift(ctx context.Context, s *step.Session, opts Options) (outcome Ou
 		return outcome, err
 	}
 	annotateStatefulSets(ctx, s, outcome.snapshot.NodeStates, outcome.Report)
+	copyConfigMaps(ctx, s, outcome.snapshot, cmp.Or(opts.ConfigMapsCopiedAt, new(time.Time)))
 	return decideRepair(s, opts, outcome, lockAfter)
+}
+
+// copyConfigMaps keeps the content of the ConfigMaps with which the nodes work, for a rollback. It skips the pods that were proven at copiedAt,
+// which it advances once every ready pod is proven.
+func copyConfigMaps(ctx context.Context, s *step.Session, observed *census.Census, copiedAt *time.Time) {
+	proven := network.ProvenPods(s.Network, observed)
+	if err := configcopy.Record(ctx, s.Clients, proven, *copiedAt); err != nil {
+		s.Log.Debug("the nodes' ConfigMaps are not copied", "error", err) // doctor reports the missing permission
+	} else if len(proven) == len(observed.NodeStates.Pods()) {
+		*copiedAt = s.Now().Add(-time.Minute) // allows for the clocks of the Kubernetes nodes
+	}
 }
 
 // readDelegations reads the delegations of the validators that a repair might unstake: those that are not desired, or whose

@@ -62,7 +62,7 @@ func (r *Runner) RecordBystanders(ctx context.Context, snapshot *census.Census, 
 // findTemplateTestTransition returns the transition of a batch that tries a new revision, or nil.
 func (r *Runner) findTemplateTestTransition(batch roster.Ordinals) *v1alpha1.Transition {
 	for _, o := range batch {
-		if record := r.PendingTransition(o); transition.IsRestartWithRollback(record) {
+		if record := r.PendingTransition(o); transition.TestsNewRevision(record) && transition.CanRollBack(record) {
 			return record
 		}
 	}

@@ -359,6 +359,9 @@ func (p *prover) lacksPrivateKey(ctx context.Context, ordinal int, pod *corev1.P
 	record := p.PendingTransition(ordinal)
 	restartOrRotation := transition.TraitsOf(record).IsRestartOrRollback() || record.Kind == v1alpha1.TransitionRotate
 	needsPrivateKey := record.ToKey != "" && !record.RemoteSigner
+	if entry := network.RosterEntryOf(p.session.Network, ordinal); record.ToKey == "" && transition.TraitsOf(record).IsRollback && entry != nil {
+		needsPrivateKey = entry.Power > 0 && !entry.RemoteSigner // a bystander's record names no key
+	}
 	if !restartOrRotation || !needsPrivateKey || workload.IsReady(pod) {
 		return false
 	}

@@ -93,7 +93,7 @@ func (r *Runner) Reconnect(
 		currentSnapshot = r.LastCensus
 	}
 	peers := r.session.QueryMesh(ctx, currentSnapshot, slices.Sorted(maps.Keys(pods)))
-	groups := slices.DeleteFunc(r.findCutOffGroups(peers, halted), func(group roster.Ordinals) bool {
+	groups := slices.DeleteFunc(r.findCutOffGroups(nodeStates, peers, halted), func(group roster.Ordinals) bool {
 		return !halted && slices.ContainsFunc(group, r.isSigning)
 	})
 	if r.isSoleSentryRestarting(peers, restarted) {
@@ -221,7 +221,12 @@ func (s *redialState) recordCutOff(nodeStates *workload.NodeStates, peers mesh.M
 
 // findCutOffGroups returns the groups of nodes that are cut off. On a halted chain it returns none while too
 // few nodes respond for a quorum, because no connection would then help.
-func (r *Runner) findCutOffGroups(peers mesh.Mesh, halted bool) []roster.Ordinals {
+func (r *Runner) findCutOffGroups(nodeStates *workload.NodeStates, peers mesh.Mesh, halted bool) []roster.Ordinals {
+	// A node with the binary from before an upgrade has halted. It keeps its connections, but neither votes nor relays votes.
+	nodes := roster.Ordinals(slices.Sorted(maps.Keys(peers)))
+	outdated := slices.DeleteFunc(slices.Clone(nodes), func(o int) bool {
+		return rollout.UpgradeThatOutdatesPod(r.session.Network, nodeStates.ByOrdinal[o]) == nil
+	})
 	power, reachable := map[int]int64{}, quorum.Power{}
 	for _, member := range r.session.Network.Status.Roster {
 		power[int(member.Ordinal)] = member.Power
@@ -236,7 +241,7 @@ func (r *Runner) findCutOffGroups(peers mesh.Mesh, halted bool) []roster.Ordinal
 		external := chain.Set{Members: snapshot.ExternalValidators()}.TotalPower()
 		reachable = quorum.Power{Total: external, Live: external}
 	}
-	responding := r.session.Layout.ValidatorsOf(slices.Sorted(maps.Keys(peers)))
+	responding := r.session.Layout.ValidatorsOf(nodes.Without(outdated))
 	for ordinal, nodePower := range power {
 		reachable.Total += nodePower
 		if responding.Has(ordinal) {
@@ -246,7 +251,7 @@ func (r *Runner) findCutOffGroups(peers mesh.Mesh, halted bool) []roster.Ordinal
 	if reachable.Total == 0 || halted && !reachable.HasQuorum() {
 		return nil
 	}
-	return plan.IsolatedGroups(r.session.Layout, peers, power, reachable.Total)
+	return plan.IsolatedGroups(r.session.Layout, peers, power, reachable.Total, outdated...)
 }
 
 // chooseRedial returns the node to restart next, and its group. If no node can be restarted, the group is nil, and

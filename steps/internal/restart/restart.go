@@ -177,12 +177,14 @@ func (r *Runner) rollBackOrStall(ctx context.Context, unproven roster.Ordinals, 
 		record := r.PendingTransition(ordinal)
 		if transition.TestsNewRevision(record) && !r.onlyChangesWorkingHaltHeight(ctx, nodeStates, ordinal) {
 			failedWithNewRevision = append(failedWithNewRevision, ordinal)
-			if obstacle := r.rollbackObstacle(ctx, nodeStates, ordinal, record); obstacle != "" {
-				cause = fault.New(fault.TimedOut, "%w; %s", cause, obstacle)
-			} else if transition.CanRollBack(record) && r.RolloutPlanner(nodeStates).MayRollBackTo(ordinal, record.FromRevision) &&
-				!guardswitch.DisabledByTest("rollback") {
-				toRollBack = append(toRollBack, ordinal)
-			}
+		} else if len(record.ConfigMaps) == 0 {
+			continue
+		}
+		if obstacle := r.rollbackObstacle(ctx, nodeStates, ordinal, record); obstacle != "" {
+			cause = fault.New(fault.TimedOut, "%w; %s", cause, obstacle)
+		} else if transition.CanRollBack(record) && r.RolloutPlanner(nodeStates).MayRollBackTo(ordinal, record.FromRevision) &&
+			!guardswitch.DisabledByTest("rollback") {
+			toRollBack = append(toRollBack, ordinal)
 		}
 	}
 	bystanders, err := r.recordFailedBystanders(ctx, toRollBack)

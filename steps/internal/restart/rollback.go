@@ -8,6 +8,8 @@ import (
 	"slices"
 	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
 	"github.com/sethvargo/go-retry"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
@@ -19,6 +21,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/configcopy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/internal/step/precondition"
@@ -26,9 +29,7 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
-// This file rolls a pod back to its previous StatefulSet revision after a restart has failed. The ValidatorNetwork's
-// status records the rollback as a transition from FromRevision to ToRevision, so that a later run can finish it. A
-// transition that needs a user is marked as stalled.
+// This file rolls a pod back to its previous revision and ConfigMaps after a restart has failed.
 
 // rollbackObstacle returns why the previous revision cannot run again; empty if no obstacle is known.
 func (r *Runner) rollbackObstacle(ctx context.Context, nodeStates *workload.NodeStates, ordinal int, record *v1alpha1.Transition) string {
@@ -87,6 +88,7 @@ func (r *Runner) RollBack(ctx context.Context, nodeStates *workload.NodeStates, 
 	if faulty := slices.DeleteFunc(slices.Clone(ordinals), r.isWorking); len(faulty) > 0 {
 		failed = faulty
 	}
+	change, fix := describeChange(r.PendingTransition(failed[0]))
 	proven, err := r.rollBackAndVerify(ctx, nodeStates, ordinals)
 	switch {
 	case err == nil:
@@ -117,7 +119,7 @@ func (r *Runner) RollBack(ctx context.Context, nodeStates *workload.NodeStates, 
 			WithAdvice("check that the pods can be scheduled, then run: %s%s", remedy.Roll(), r.unjailAdvice(ordinals))
 	}
 	r.session.RecordEvent(ctx, network.EventWarning, v1alpha1.EventPutBack, names+" was rolled back: "+step.ErrorLine(cause))
-	advice := remedy.New("%s, then run: %s", remedy.FixTemplate.WithText("fix the pod template"), remedy.Roll())
+	advice := remedy.New("%s, then run: %s", fix, remedy.Roll())
 	if dataAdvice := r.Baselines.AdviceFor(cause); !dataAdvice.IsEmpty() {
 		advice = remedy.New("%s; to continue afterwards, run: %s", dataAdvice, remedy.Roll())
 	} else if errors.As(cause, new(jailDeadlineExceededError)) {
@@ -128,8 +130,8 @@ func (r *Runner) RollBack(ctx context.Context, nodeStates *workload.NodeStates, 
 	if len(ordinals) > 1 {
 		conjunction = ", and the batch of " + names
 	}
-	return fault.New(fault.TimedOut, "%s %s with the new pod template%s %w%s: %w",
-		r.JoinNames(failed), r.DescribeFailure(failed, cause), conjunction, ErrRolledBack, r.jailStatus(failed[0]), cause).
+	return fault.New(fault.TimedOut, "%s %s with %s%s %w%s: %w",
+		r.JoinNames(failed), r.DescribeFailure(failed, cause), change, conjunction, ErrRolledBack, r.jailStatus(failed[0]), cause).
 		WithAdvice("%s%s", advice, r.unjailAdvice(ordinals))
 }
 
@@ -243,15 +245,15 @@ func (r *Runner) RevertPods(ctx context.Context, ordinals roster.Ordinals) error
 		} else if err != nil {
 			return err
 		}
-		// record.Pod is the UID of the pod to delete.
-		if nodeState.Pod != nil && nodeState.PodRevision != record.ToRevision {
-			record.Pod = string(nodeState.Pod.UID)
-		} else if gate.OldPodStillExists(nodeState, record) {
-			record.Pod = "" // the failed restart never deleted the pod, so it still has the right revision
+		if record.Pod, err = r.podToRevert(ctx, ordinal, nodeState, record); err != nil {
+			return err
 		}
 		if err := r.BeginTransitions(ctx, map[int]*v1alpha1.Transition{ordinal: record}); err != nil {
 			return err
 		}
+	}
+	if err := r.restoreConfigMaps(ctx, ordinals.Without(refused.Nodes())); err != nil {
+		return err
 	}
 	err := r.Stop(ctx, gate.StopRequest{Purpose: precondition.Rollback, Nodes: ordinals.Without(refused.Nodes())})
 	if err != nil && gate.RefusalsIn(err) == nil {
@@ -259,6 +261,57 @@ func (r *Runner) RevertPods(ctx context.Context, ordinals roster.Ordinals) error
 	}
 	maps.Copy(refused, gate.RefusalsIn(err))
 	return refused.Err()
+}
+
+// podToRevert returns the UID of the pod that a rollback deletes.
+func (r *Runner) podToRevert(ctx context.Context, ordinal int, node workload.NodeState, record *v1alpha1.Transition) (string, error) {
+	switch {
+	case node.Pod == nil:
+	case node.PodRevision != record.ToRevision:
+		return string(node.Pod.UID), nil
+	case len(record.ConfigMaps) > 0 && (record.Before == nil || !node.Pod.CreationTimestamp.Equal(record.Before.PodCreated)):
+		// The pod is recorded before the ConfigMaps are restored, because nothing shows afterwards which content it has loaded.
+		if edited, err := configcopy.Differs(ctx, r.session.ClientsOf(ordinal), record.ConfigMaps); edited || err != nil {
+			return string(node.Pod.UID), err
+		}
+	case gate.OldPodStillExists(node, record):
+		return "", nil // the failed restart never deleted the pod
+	}
+	return record.Pod, nil
+}
+
+// restoreConfigMaps undoes the edits of ConfigMaps that the nodes have failed with.
+func (r *Runner) restoreConfigMaps(ctx context.Context, ordinals roster.Ordinals) error {
+	for _, ordinal := range ordinals {
+		for _, name := range r.PendingTransition(ordinal).ConfigMaps {
+			if err := r.session.LockHold.Check(ctx); err != nil {
+				return err
+			}
+			switch err := configcopy.Restore(ctx, r.session.ClientsOf(ordinal), name); {
+			case apierrors.IsForbidden(err): // the previous pod template may be enough
+				r.session.Warn(remedy.New("ConfigMap %s is not rolled back, because the network's Role does not name it: %s", name, remedy.ApplyRBAC()))
+			case err != nil:
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// describeChange returns what a rollback undoes, and how the user can fix it.
+func describeChange(rollback *v1alpha1.Transition) (change string, fix remedy.Advice) {
+	if len(rollback.ConfigMaps) == 0 {
+		return "the new pod template", remedy.FixTemplate.WithText("fix the pod template").Advice()
+	}
+	var copies []string
+	for _, name := range rollback.ConfigMaps {
+		copies = append(copies, configcopy.RejectedName(name))
+	}
+	change = "the edit of ConfigMap " + fault.JoinNames(rollback.ConfigMaps)
+	if rollback.FromRevision != rollback.ToRevision {
+		change = "the new pod template and " + change
+	}
+	return change, remedy.New("%s (the rejected content is in ConfigMap %s)", remedy.FixTemplate.WithText("fix the change"), fault.JoinNames(copies))
 }
 
 // restoreTemplate makes a node's StatefulSet create pods of an earlier revision. It returns the name under which the

@@ -39,6 +39,9 @@ func (p *Plan) planRoleIn(ctx context.Context, cluster string) error {
 	askAdministrator := remedy.New("ask an administrator of the namespace to update %s: %s", roleDescription, remedy.ApplyRBAC())
 
 	role, err := clients.Kube.RbacV1().Roles(clients.Namespace).Get(ctx, grant.Role.Name, metav1.GetOptions{})
+	if err == nil { // the rule for ConfigMaps depends on the pods, and stays as it is
+		grant.Role.Rules = append(grant.Role.Rules, slices.DeleteFunc(slices.Clone(role.Rules), func(r rbacv1.PolicyRule) bool { return !rbac.IsConfigMapRule(r) })...)
+	}
 	switch {
 	case apierrors.IsForbidden(err):
 		p.addManualTask(askAdministrator)
@@ -94,7 +97,8 @@ func (p *Plan) areGeneratedRules(rules []rbacv1.PolicyRule, planned rbac.Grant) 
 		}
 		return equality.Semantic.DeepEqual(rule, plannedRule)
 	}
-	return equality.Semantic.DeepEqual(rules, stored.Role.Rules) || slices.EqualFunc(rules, planned.Role.Rules, hasFewerNames)
+	return equality.Semantic.DeepEqual(slices.DeleteFunc(slices.Clone(rules), rbac.IsConfigMapRule), stored.Role.Rules) ||
+		slices.EqualFunc(rules, planned.Role.Rules, hasFewerNames)
 }
 
 // validatorsNeedingAccess returns the validators that a customized Role might not cover yet. These are the candidates, and any other

@@ -148,6 +148,9 @@ func Finish(ctx context.Context, session *step.Session, runner *restart.Runner, 
 	if err := (&recovery{runner, session}).resume(ctx, batch, nodeStates); err != nil || len(network.NodesInTransition(session.Network)) > 0 {
 		return err
 	}
+	if err := runner.KeepRevisionsOnEviction(ctx); err != nil {
+		return err
+	}
 	return upgrade.AddSecondPeerPath(ctx, session, runner)
 }
 

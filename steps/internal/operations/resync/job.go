@@ -380,24 +380,18 @@ func (r *jobReplacer) revertFutureUpgradeImage(ctx context.Context) error {
 // deleteJobs deletes the Jobs of the given stages, and waits until their pods are gone. The empty stage is the Job that
 // replaces the data.
 func (r *jobReplacer) deleteJobs(ctx context.Context, stages ...nodeapi.PreviousDataAction) error {
-	ns, request := r.session.Clients.Namespace, r.jobRequest()
+	request := r.jobRequest()
 	for _, request.FinalAction = range stages {
 		name := restorejob.Name(request)
-		err := kube.RetryIdempotentWrite(ctx, func() error {
-			if err := r.session.LockHold.Check(ctx); err != nil { // another run might have taken over these Jobs
-				return err
+		deleted := false
+		// The wait repeats a failed deletion. The validator is stopped meanwhile, and a new run would have to repeat the Job.
+		err := r.session.Wait(ctx, "Job "+name+" to end", jobStopTimeout, 500*time.Millisecond, func(ctx context.Context) (step.PollResult, error) {
+			if !deleted {
+				if err := r.deleteJob(ctx, name); err != nil {
+					return step.PollResult{}, err
+				}
+				deleted = true
 			}
-			err := r.session.ClientsOf(r.ordinal).Kube.BatchV1().Jobs(ns).Delete(ctx, name,
-				metav1.DeleteOptions{PropagationPolicy: new(metav1.DeletePropagationBackground)})
-			if apierrors.IsNotFound(err) {
-				return nil
-			}
-			return kube.WrapAPIError(err, "delete", "jobs.batch", ns, name)
-		})
-		if err != nil {
-			return err
-		}
-		err = r.session.Wait(ctx, "Job "+name+" to end", jobStopTimeout, 500*time.Millisecond, func(ctx context.Context) (step.PollResult, error) {
 			pods, err := r.listJobPods(ctx, name)
 			return step.DoneIf(err == nil && len(pods) == 0, "its pods to release the volume"), err
 		})
@@ -406,4 +400,16 @@ func (r *jobReplacer) deleteJobs(ctx context.Context, stages ...nodeapi.Previous
 		}
 	}
 	return nil
+}
+
+func (r *jobReplacer) deleteJob(ctx context.Context, name string) error {
+	if err := r.session.LockHold.Check(ctx); err != nil { // another run might have taken over the Job
+		return err
+	}
+	ns := r.session.Clients.Namespace
+	err := r.session.ClientsOf(r.ordinal).Kube.BatchV1().Jobs(ns).Delete(ctx, name, metav1.DeleteOptions{PropagationPolicy: new(metav1.DeletePropagationBackground)})
+	if apierrors.IsNotFound(err) {
+		return nil
+	}
+	return kube.WrapAPIError(err, "delete", "jobs.batch", ns, name)
 }

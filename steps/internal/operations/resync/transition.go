@@ -125,7 +125,7 @@ func (rs *resyncer) checkNoConflictingWork(observed *census.Census, ordinal int)
 // planRevision chooses the StatefulSet revision of the next pod. The pod keeps its revision, except in two cases, in
 // which it gets the current pod template:
 //   - Its binary predates a chain upgrade, and so cannot run on the new data.
-//   - The pod crashes, and its StatefulSet can no longer create a pod of the same revision.
+//   - The pod cannot start, and its StatefulSet can no longer create a pod of the same revision.
 func (rs *resyncer) planRevision(ctx context.Context, observed *census.Census, validator census.Validator) (*v1alpha1.Transition, error) {
 	current := observed.NodeStates.ByOrdinal[validator.Ordinal]
 	if rollout.UpgradeThatOutdatesPod(rs.session.Network, current) == nil {
@@ -133,7 +133,8 @@ func (rs *resyncer) planRevision(ctx context.Context, observed *census.Census, v
 		// template with a rolling restart first. For a crashing pod, that would not help: the new pod would fail on the
 		// damaged data too, and be rolled back.
 		canOnlyCreateCurrent := current.NextPodRevision == current.TemplateRevision && !current.CanCreateRevision(current.PodRevision)
-		useCurrentTemplate := canOnlyCreateCurrent && current.Pod != nil && workload.IsCrashLooping(current.Pod)
+		useCurrentTemplate := canOnlyCreateCurrent && current.Pod != nil &&
+			(workload.IsCrashLooping(current.Pod) || workload.UnpullableImage(current.Pod) != "")
 		return gate.PlanRestart(ctx, rs.session, observed, validator,
 			gate.RestartOptions{UseCurrentTemplate: useCurrentTemplate, NoRollback: useCurrentTemplate, Purpose: precondition.Resync})
 	}

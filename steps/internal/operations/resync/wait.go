@@ -182,6 +182,11 @@ func (rs *resyncer) mustRevertNow(observed *census.Census, validator *census.Val
 	if newDataIsBetter && !guardswitch.DisabledByTest("resync-that-has-caught-up") {
 		return false
 	}
+	// If the return comes too late anyway, a node that is still starting with the new data is the better chance.
+	tooLate := pending.JailHeight-observed.Height < rs.RestartBlocks(observed)
+	if tooLate && pending.Resync.Replaced && gate.IsFreshlyRestarted(observed, validator.Pod, rs.RestartTime()) {
+		return false
+	}
 	// Reserve the time of four restarts for the revert, but at most half of the blocks that the validator could miss
 	// when the resync began.
 	const restartsReserved = 4

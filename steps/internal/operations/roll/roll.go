@@ -189,6 +189,7 @@ func (r *roller) awaitNextBatch(ctx context.Context) (batch map[int]*v1alpha1.Tr
 type batchWait struct {
 	*roller
 	startHeight int64 // a block above this height shows that the chain runs; from the plan or the first poll
+	haltHeight  int64 // the last height at which the wait has found the chain halted
 	batch       map[int]*v1alpha1.Transition
 	nodes       []census.Validator // the nodes of the batch
 	isRedial    bool               // the batch is a redial
@@ -220,6 +221,9 @@ func (w *batchWait) poll(ctx context.Context, monitor *step.BlockMonitor) (_ ste
 	}
 	remaining := w.nodesToRestart(snapshot)
 	w.chainHalted = snapshot.IsHalted() || monitor.IsHaltSuspected()
+	if w.chainHalted {
+		w.haltHeight = snapshot.Height
+	}
 	// A restart is allowed only if the latest blocks show that enough other validators sign. If the chain has just
 	// halted, those blocks are out of date. So first require evidence that the chain still advances. An idle chain is
 	// exempt, because it produces blocks only for transactions.
@@ -294,6 +298,9 @@ func (w *batchWait) setBatch(
 ) (_ step.PollResult, err error) {
 	if validator := w.findRecentlyDisconnected(snapshot, chosen); validator != nil && !monitor.IsIdle() {
 		return step.Waiting(snapshot.DisplayName(validator.Ordinal) + " to sign again after the previous restart").WithProgress(true), nil
+	}
+	if validator := w.findPossiblyReturning(snapshot, chosen); validator != nil && !monitor.IsIdle() {
+		return step.Waiting("two new commits, which show whether " + snapshot.DisplayName(validator.Ordinal) + " signs again"), nil
 	}
 	dependent := plan.NextRestartToReconnect(w.session.Network, snapshot, refusal, w.redialCount, w.maxRedials(snapshot))
 	w.isRedial = dependent != nil

@@ -6,6 +6,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -94,6 +95,26 @@ func (w *batchWait) findRecentlyDisconnected(snapshot *census.Census, chosen []c
 	for _, validator := range chosen {
 		hasPeers := validator.Node != nil && validator.Node.Peers > 0
 		if validator.SetEntry != nil && hasPeers && !snapshot.SignedRecently(validator.Identity.Address) {
+			return &validator
+		}
+	}
+	return nil
+}
+
+// findPossiblyReturning returns a chosen validator that does not count as signing, but whose vote may have just resumed the chain; or nil.
+// A ready validator counts as voting until two commits from after the start of the wait lack it. That matters only while another
+// validator is unavailable too.
+func (w *batchWait) findPossiblyReturning(snapshot *census.Census, chosen []census.Validator) *census.Validator {
+	const newCommits = 2
+	if w.chainHalted || len(snapshot.Commits) == 0 || snapshot.Commits[len(snapshot.Commits)-1].Height >= max(w.startHeight, w.haltHeight)+newCommits {
+		return nil
+	}
+	for _, validator := range chosen {
+		isOtherUnavailable := func(other census.Validator) bool {
+			return other.Ordinal != validator.Ordinal && other.SetEntry != nil && !plan.IsDependable(snapshot, other)
+		}
+		if validator.SetEntry != nil && workload.IsReady(validator.Pod) && !snapshot.CountsAsLive(validator.Identity.Address) &&
+			slices.ContainsFunc(snapshot.Validators, isOtherUnavailable) {
 			return &validator
 		}
 	}
