@@ -673,6 +673,7 @@ type ValidatorNetworkStatus struct {
 	// +optional
 	Signing int32 `json:"signing"`
 	// Jailed is the number of validators in the roster that are jailed or tombstoned.
+	// +kubebuilder:default=0
 	// +optional
 	Jailed int32 `json:"jailed"`
 	// Selector is the label selector of the validator pods, for the scale subresource.
@@ -766,6 +767,7 @@ const (
 // +kubebuilder:printcolumn:name="Height",type=integer,JSONPath=`.status.height`
 // +kubebuilder:printcolumn:name="Lock",type=string,JSONPath=`.status.lockHolder`
 // +kubebuilder:printcolumn:name="Ready",type=string,JSONPath=`.status.conditions[?(@.type=="Ready")].status`
+// +kubebuilder:printcolumn:name="Reason",type=string,JSONPath=`.status.conditions[?(@.type=="Ready")].reason`
 // +kubebuilder:printcolumn:name="Age",type=date,JSONPath=`.metadata.creationTimestamp`
 // +kubebuilder:printcolumn:name="Retired",type=string,priority=1,JSONPath=`.spec.retired`
 // +kubebuilder:printcolumn:name="Manifest",type=integer,priority=1,JSONPath=`.spec.validators`

@@ -52,7 +52,9 @@ func advise(f *Facts, signing *signingStatus, pageStatus pageState) (advice []Ad
 	}
 	advice = slices.Concat(advice, f.adviseUnreadableClusters(), f.adviseFromDiagnosis(pageStatus))
 	if pageStatus == producing || pageStatus == noResponse || pageStatus == unsupported {
-		advice = append(advice, f.adviseFailedRun()...)
+		if failed := f.adviseFailedRun(); len(failed) > 0 { // a verification would only confirm what that run has left undone
+			advice = append(slices.DeleteFunc(advice, func(a Advice) bool { return a.Command == f.CommandContext.Line(remedy.Verify()) }), failed...)
+		}
 	}
 	if apierrors.IsForbidden(f.LockErr) {
 		advice = append(advice, f.adviseMissingPermission("The lock holder cannot be shown", "get", "deploymentlocks.rollcall.dev"))
@@ -69,7 +71,7 @@ func (f *Facts) adviseMissingPermission(title, verb, resource string) Advice {
 	if subresourceFlag != "" {
 		subresourceFlag = " --subresource=" + subresourceFlag
 	}
-	return Advice{title, fmt.Sprintf("The board needs permission to %s %s in namespace %s.", verb, resource, f.Network.Namespace),
+	return Advice{title, fmt.Sprintf("This needs permission to %s %s in namespace %s.", verb, resource, f.Network.Namespace),
 		f.CommandContext.Line(remedy.Kubectl("auth can-i %s %s%s", verb, kind, subresourceFlag))}
 }
 
@@ -180,7 +182,9 @@ func (f *Facts) adviseFailedRun() []Advice {
 	if !interrupted && (storedAdvice.HasCommandLine() || operation.Get(op.Type).Restarts) {
 		advice.Command = cmp.Or(f.CommandContext.Line(storedAdvice.SoleCommandLine()), advice.Command)
 	} else if interrupted || stalled.Reason == fault.TimedOut.String() {
-		advice.Reason += " Run it again to resume."
+		if !strings.Contains(advice.Reason, "again to resume") {
+			advice.Reason += " Run it again to resume."
+		}
 		advice.Command = cmp.Or(f.CommandContext.Line(plan.RetryCommand(op, roster.LayoutOf(f.Network))), advice.Command)
 	}
 	return []Advice{advice}

@@ -24,6 +24,8 @@ const (
 	setRefreshBlocks = 20
 	// concurrentQueries is the number of nodes that are queried concurrently, such as after the current node fails.
 	concurrentQueries = 4
+	// furtherResponseWait is how long a poll waits for other nodes after one has responded.
+	furtherResponseWait = 2 * time.Second
 )
 
 // The limits of the delay between two polls. The aim is to poll soon after each block, with about three polls for
@@ -163,6 +165,13 @@ func (b *blockPoller) bestStatus(ctx context.Context) (chain.Node, error) {
 		err   error
 	}
 	responses := make([]response, min(fallbackCount, len(b.endpoints)-1))
+	// Once one node has responded, a frozen node must not delay the page.
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	limitWait := sync.OnceFunc(func() { time.AfterFunc(furtherResponseWait, cancel) })
+	if err == nil && fallbackCount > 0 {
+		limitWait()
+	}
 	var wg sync.WaitGroup
 	for i := range responses {
 		b.lastFallbackEndpoint = (b.lastFallbackEndpoint + 1) % len(b.endpoints)
@@ -170,7 +179,11 @@ func (b *blockPoller) bestStatus(ctx context.Context) (chain.Node, error) {
 			b.lastFallbackEndpoint = (b.lastFallbackEndpoint + 1) % len(b.endpoints)
 		}
 		responses[i].index = b.lastFallbackEndpoint
-		wg.Go(func() { responses[i].node, responses[i].err = b.syncedStatus(ctx, responses[i].index) })
+		wg.Go(func() {
+			if responses[i].node, responses[i].err = b.syncedStatus(ctx, responses[i].index); responses[i].err == nil {
+				limitWait()
+			}
+		})
 	}
 	wg.Wait()
 	for _, answer := range responses {

@@ -60,13 +60,15 @@ type Options struct {
 	// Caller has the flags, such as --context, that are added to the commands that the page shows. The board adds the
 	// namespace.
 	Caller remedy.Caller
+	// RestartCommand is the command that the page advises after it has lost its connection.
+	RestartCommand remedy.Command
 }
 
 // New returns the board of a network that the caller has just read. It sends no request.
 func New(source DataSource, vnet *v1alpha1.ValidatorNetwork, options Options) *Board {
 	options.Caller.Namespace, options.Caller.FlagsFirst = vnet.Namespace, true
 	return &Board{source: source, viewers: viewers{requested: make(chan struct{})}, facts: Facts{
-		Network: vnet, NetworkReadAt: time.Now(), CommandContext: options.Caller,
+		Network: vnet, NetworkReadAt: time.Now(), CommandContext: options.Caller, RestartCommand: options.RestartCommand,
 	}}
 }
 

@@ -221,11 +221,9 @@ func TestAHaltIsSeen(t *testing.T) {
 		w.watch(t, func(b *Board, _ func()) {
 			time.Sleep(20 * time.Second)
 			w.change(func() { w.halted = time.Now() })
-			time.Sleep(9 * time.Second)
-			require.Equal(t, SeverityHealthy, Render(b.snapshot()).Severity, "a pause is no halt")
-			time.Sleep(19 * time.Second)
-			require.NotEqual(t, SeverityCritical, Render(b.snapshot()).Severity, "the status reports no halt yet")
-			time.Sleep(7 * time.Second)
+			time.Sleep(8 * time.Second)
+			require.NotEqual(t, SeverityCritical, Render(b.snapshot()).Severity, "a pause is no halt")
+			time.Sleep(27 * time.Second)
 			p := Render(b.snapshot())
 			require.Equal(t, "The chain is halted", p.Headline)
 			require.Equal(t, "Recover 2 of validator-2, validator-3 and validator-4", p.Advice[0].Title)
@@ -452,10 +450,12 @@ func TestAnOverdueBlockWithoutAQuorumOfPodsIsNoAllClear(t *testing.T) {
 		w.watch(t, func(b *Board, _ func()) {
 			time.Sleep(20 * time.Second)
 			w.change(func() { w.halted = time.Now() })
-			time.Sleep(15 * time.Second)
+			time.Sleep(7 * time.Second)
 			p := Render(b.snapshot())
 			require.Equal(t, "Signing status unknown", p.Headline)
 			require.Equal(t, SeverityUnknown, p.Severity)
+			time.Sleep(5 * time.Second)
+			require.Equal(t, "The chain is halted", Render(b.snapshot()).Headline)
 		})
 	})
 }

@@ -25,7 +25,7 @@ func (f *Facts) partialCensus() *census.Census {
 		NodeStates:   &workload.NodeStates{Layout: layout},
 		Height:       f.Chain.Height,
 		BlockTime:    f.Chain.LastBlockAt,
-		TakenAt:      f.Chain.RespondedAt,
+		TakenAt:      f.Now, // a slow query must not make the last block seem recent
 		ConsensusSet: f.Chain.Set,
 	}
 	switch {

@@ -3,7 +3,6 @@ package board
 import (
 	"context"
 	"slices"
-	"strings"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -37,8 +36,8 @@ const (
 // it refreshes the full census instead.
 func (b *Board) diagnose(ctx context.Context) time.Duration {
 	f := b.snapshot()
-	pageStatus := f.pageState()
-	if pageStatus == producing {
+	pageStatus := signingStatusOf(f).refineState(f.pageState())
+	if pageStatus == producing || pageStatus == signersUnknown {
 		b.refreshCensus(ctx, f)
 	} else {
 		b.update(func(f *Facts) { f.FullVerdict, f.FullVerdictAt = verdict.Verdict{}, time.Time{} })
@@ -91,13 +90,9 @@ func (f *Facts) adviseFromDiagnosis(pageStatus pageState) []Advice {
 	if pageStatus != chainHalted && diagnosis.Cause == census.CauseUnknown {
 		return nil
 	}
-	reasons := []string{capitalize(asSentence(diagnosis.Message))}
-	for _, group := range diagnosis.Groups {
-		reasons = append(reasons, asSentence(diagnosis.DescribeGroup(group)))
-	}
 	return []Advice{{
-		Title:   capitalize(f.CommandContext.Render(diagnosis.Remedy)),
-		Reason:  strings.Join(reasons, " "),
+		Title:   "Likely cause",
+		Reason:  capitalize(asSentence(diagnosis.Message)) + " " + capitalize(asSentence(f.CommandContext.Render(diagnosis.Remedy))),
 		Command: f.CommandContext.Line(diagnosis.Command),
 	}}
 }

@@ -18,7 +18,7 @@ func TestTheBoardAdvisesOnTheCauseOfAHalt(t *testing.T) {
 	}
 	require.Empty(t, f.adviseFromDiagnosis(f.pageState()), "the chain has resumed")
 	require.Equal(t, []Advice{{
-		Title: "Restart all nodes with a fixed image", Command: "kubectl rollcall -n ns recover --image IMAGE",
-		Reason: "The chain binary fails. validator-0 (power 100 of 400): no response, image chain:v1.",
+		Title: "Likely cause", Command: "kubectl rollcall -n ns recover --image IMAGE",
+		Reason: "The chain binary fails. Restart all nodes with a fixed image.",
 	}}, f.halted().adviseFromDiagnosis(f.pageState()))
 }

@@ -54,6 +54,7 @@ type Facts struct {
 	Diagnosis *census.Diagnosis
 	// CommandContext adds the user's flags, such as the namespace, to the commands that the page shows.
 	CommandContext remedy.Caller
+	RestartCommand remedy.Command // see Options
 
 	providedCensus *census.Census // set if the caller has taken a full census; Chain is then derived from it
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census/verdict"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/state/lock"
@@ -28,7 +29,7 @@ func describeCurrentOperation(f *Facts, signing *signingStatus) CurrentOperation
 	case f.Lock == nil || f.timeSinceRefresh(f.NetworkReadAt) >= staleAfter:
 		return CurrentOperation{Message: "The lock cannot be read.", StepIndex: -1}
 	case !f.Lock.Info.IsHeld:
-		return CurrentOperation{Message: "No operation is in progress.", StepIndex: -1}
+		return CurrentOperation{Message: "No operation holds the lock. A submitted run appears here once its pod has started.", StepIndex: -1}
 	}
 	info, holder, run := f.Lock.Info, f.Lock.Info.Holder, signing.run
 	current := CurrentOperation{
@@ -49,6 +50,12 @@ func describeCurrentOperation(f *Facts, signing *signingStatus) CurrentOperation
 		// occurrence from then on.
 		if step.Name == cmp.Or(run.Step, holder.Step) && (current.StepIndex < 0 || signing.hasUnstakedValidatorLeft()) {
 			current.StepIndex, current.StepSummary = index, step.Summary
+		}
+	}
+	for _, change := range run.plan.Changes {
+		if problem := workload.StartupProblem(f.Pods[change.Ordinal]); problem != "" {
+			current.StepSummary += ": " + asSentence(problem)
+			break
 		}
 	}
 	return current
@@ -121,6 +128,9 @@ func pastOperations(f *Facts) (entries []PastOperation) {
 			continue
 		}
 		entry := PastOperation{Title: plan.Title(&op), User: textfile.Line(op.User), Age: formatDuration(f.Now.Sub(op.FinishedAt.Time)) + " ago"}
+		if entry.Reason = textfile.Line(op.Reason); len(op.Changed) > 0 {
+			entry.Title += " (" + textfile.Line(joinNames(op.Changed, "and")) + ")"
+		}
 		if op.Phase == v1alpha1.OperationFailed {
 			entry.Failed, entry.Message = true, describeFailedStep(&op)+": "+f.renderStoredMessage(op.Message)
 			entry.Superseded = len(entries) > 0 || !meta.IsStatusConditionTrue(f.Network.Status.Conditions, v1alpha1.ConditionStalled)

@@ -113,7 +113,7 @@ func TestWhatToDoAboutAHalt(t *testing.T) {
 func TestWorkAndHistory(t *testing.T) {
 	t.Parallel()
 	f := facts(many(5))
-	require.Equal(t, "No operation is in progress.", Render(f).CurrentOperation.Message)
+	require.Equal(t, "No operation holds the lock. A submitted run appears here once its pod has started.", Render(f).CurrentOperation.Message)
 	begun, ended := metav1.NewTime(noon.Add(-150*time.Second)), metav1.NewTime(noon.Add(-2*time.Minute))
 	f.Network.Status.LastOperation = &v1alpha1.Operation{Type: "scale-up", Validators: 5, Phase: v1alpha1.OperationFailed, Step: "wait-ready", User: "b\u202een", StartedAt: &begun, FinishedAt: &ended, Message: "not after 10m"}
 	f.Network.Status.History = []v1alpha1.Operation{{Type: "scale-up", Validators: 4, Phase: v1alpha1.OperationSucceeded, User: "ana", StartedAt: &begun, FinishedAt: &ended, Message: "scale-up to 4 validators done at height 98: 4 bonded, 4 signing"}}

@@ -14,6 +14,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/lock"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/textfile"
@@ -43,6 +44,8 @@ func Render(f *Facts) View {
 		CurrentOperation: describeCurrentOperation(f, signing),
 		Conditions:       describeConditions(f, health),
 		History:          pastOperations(f),
+		ScaleCommand:     f.CommandContext.Line(remedy.ScaleN()),
+		RestartCommand:   f.CommandContext.Line(f.RestartCommand),
 	}
 	view.showFailureOnce(f)
 	switch pageStatus {
@@ -55,7 +58,7 @@ func Render(f *Facts) View {
 	case noResponse:
 		view.Headline, view.Detail = "Signing status unknown", "No chain node returned a valid response. The last recorded status is shown below."
 		if slices.ContainsFunc(f.Chain.Errs, apierrors.IsForbidden) {
-			view.Detail = "The board lacks permission to query the chain nodes. The last recorded status is shown below."
+			view.Detail = "Permission to query the chain nodes is missing. The last recorded status is shown below."
 		}
 	case signersUnknown:
 		view.Headline, view.Detail = "Signing status unknown", capitalize(asSentence(health.WhyUnknown()))

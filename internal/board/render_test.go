@@ -229,8 +229,8 @@ func TestWhatCanNotBeTold(t *testing.T) {
 			do: "Fix spec.chain.rpc of the ValidatorNetwork", why: "it is a node of chain \"x\".", run: "kubectl rollcall -n ns doctor", block: "recorded at block 180"},
 		"no right to the nodes": {change: func(f *Facts) {
 			quiet(f).Chain.Errs = []error{fault.New(fault.Transient, "ask: %w", forbidden("pods/proxy", "http:validator-0:26657"))}
-		}, headline: "Signing status unknown", detail: "The board lacks permission to query the chain nodes. The last recorded status is shown below.",
-			do: "The chain nodes cannot be queried", why: "The board needs permission to create pods/proxy in namespace ns.",
+		}, headline: "Signing status unknown", detail: "Permission to query the chain nodes is missing. The last recorded status is shown below.",
+			do: "The chain nodes cannot be queried", why: "This needs permission to create pods/proxy in namespace ns.",
 			run: "kubectl -n ns auth can-i create pods --subresource=proxy", block: "recorded at block 180"},
 		"the cluster is away": {change: func(f *Facts) {
 			f.NetworkReadAt, f.Chain.RespondedAt, f.Chain.LastBlockAt = noon.Add(-40*time.Second), noon.Add(-39*time.Second), noon.Add(-39*time.Second)
@@ -244,7 +244,7 @@ func TestWhatCanNotBeTold(t *testing.T) {
 		"the right to it was withdrawn": {change: func(f *Facts) {
 			f.NetworkReadAt, f.NetworkErr = noon.Add(-40*time.Second), fault.New(fault.Config, "get: %w", forbidden("validatornetworks", "demo"))
 		}, headline: "This data is 40 s old", detail: "The ValidatorNetwork can no longer be read. At the last update, all 5 validators were signing.",
-			do: "The ValidatorNetwork cannot be read", why: "The board needs permission to get validatornetworks.rollcall.dev in namespace ns.",
+			do: "The ValidatorNetwork cannot be read", why: "This needs permission to get validatornetworks.rollcall.dev in namespace ns.",
 			run: "kubectl -n ns auth can-i get validatornetworks.rollcall.dev", block: "block 187, 0 s ago"},
 		"all nodes are down": {change: func(f *Facts) {
 			f.Chain.RespondedAt, f.Chain.LastBlockAt, f.Chain.Errs = noon.Add(-20*time.Second), noon.Add(-20*time.Second), []error{errors.New("refused")}
@@ -256,7 +256,7 @@ func TestWhatCanNotBeTold(t *testing.T) {
 		"no right to the lock": {change: func(f *Facts) {
 			f.Lock, f.LockErr = nil, fault.New(fault.Config, "get: %w", forbidden("deploymentlocks", "demo"))
 		}, headline: "All 5 validators are signing", detail: "Any one of them can fail without halting the chain.", do: "The lock holder cannot be shown",
-			why: "The board needs permission to get deploymentlocks.rollcall.dev in namespace ns.", run: "kubectl -n ns auth can-i get deploymentlocks.rollcall.dev", block: "block 187, one every 1.2 s"},
+			why: "This needs permission to get deploymentlocks.rollcall.dev in namespace ns.", run: "kubectl -n ns auth can-i get deploymentlocks.rollcall.dev", block: "block 187, one every 1.2 s"},
 		"a chain that waits for transactions": {change: func(f *Facts) { f.Chain.Stopped, f.Chain.Idle = true, true },
 			headline: "All 5 validators are signing", detail: "Any one of them can fail without halting the chain.", block: "block 187, waiting for a transaction"},
 	} {

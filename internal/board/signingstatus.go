@@ -33,7 +33,7 @@ func signingStatusOf(f *Facts) *signingStatus {
 	options := verdict.Options{RunEnded: signing.run.Operation == nil}
 	if signing.census == nil {
 		signing.census = f.partialCensus()
-		options.LacksPodData = f.Pods == nil
+		options.LacksPodData, options.HasUnknownPods = f.Pods == nil, len(f.NodesInUnreadableClusters) > 0
 		options.FindingFor = f.findProblem
 	}
 	signing.Verdict = network.EvaluateHealth(f.Network, signing.census, options)

@@ -38,6 +38,10 @@ type View struct {
 	CurrentOperation CurrentOperation `json:"work"`
 	Conditions       []Condition      `json:"conditions,omitempty"`
 	History          []PastOperation  `json:"history,omitempty"`
+
+	ScaleCommand string `json:"scale"`
+	// RestartCommand serves this page again. It is empty for the page of the watcher.
+	RestartCommand string `json:"restart,omitempty"`
 }
 
 // Severity is how urgently a network needs attention. It selects the page's color.
@@ -126,6 +130,7 @@ type Condition struct {
 type PastOperation struct {
 	Title   string `json:"what"`
 	User    string `json:"who,omitempty"`
+	Reason  string `json:"why,omitempty"`
 	Age     string `json:"when"`
 	Message string `json:"said"`
 	Failed  bool   `json:"failed,omitempty"`

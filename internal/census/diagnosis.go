@@ -6,11 +6,13 @@ import (
 	"slices"
 	"strings"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
 	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -204,7 +206,8 @@ func (r nodeReport) symptom() (cause Cause, detail string) {
 type affectedNodes struct {
 	names  []string
 	power  int64
-	detail string // from the first validator that has a detail
+	detail string      // from the first validator that has a detail
+	pod    *corev1.Pod // of the first validator that has a pod
 }
 
 // diagnose groups the nodes by state, and selects one of their problems as the cause.
@@ -218,7 +221,9 @@ func diagnose(reports []nodeReport, totalPower int64) *Diagnosis {
 		managedPower += report.power
 		cause, detail := report.problem(responding)
 		if affected := affectedByCause[cause]; cause != "" && report.power > 0 {
-			affectedByCause[cause] = affectedNodes{append(affected.names, report.name), affected.power + report.power, cmp.Or(affected.detail, detail)}
+			affectedByCause[cause] = affectedNodes{
+				append(affected.names, report.name), affected.power + report.power, cmp.Or(affected.detail, detail), cmp.Or(affected.pod, report.pod),
+			}
 			healthyPower.Live -= report.power
 		}
 	}
@@ -399,9 +404,10 @@ func (d *Diagnosis) setCause(cause Cause, affected affectedNodes) {
 		problem = "double_sign_check_height stops the node at its own signature"
 		d.Remedy, d.Command = remedy.Text(hazard.DoubleSignAdvice+", then restart the nodes"), remedy.Recover()
 	case CauseStarting:
-		problem = "the node runs without RPC, so it is starting or migrating"
+		problem = "the node runs without RPC, so it is starting, migrating or frozen"
+		pod := cmp.Or(affected.pod, &corev1.Pod{})
 		d.Remedy = remedy.New("wait, and follow the logs with %s; only if a node makes no progress, restart it with %s",
-			remedy.Kubectl("logs -f POD"), remedy.Kubectl("delete pod POD"))
+			remedy.Kubectl("logs -f %s", pod.Name).InCluster(kube.ClusterOf(pod)), remedy.Kubectl("delete pod %s", pod.Name).InCluster(kube.ClusterOf(pod)))
 	case CauseStuckRound:
 		problem = "consensus does not leave the prevote step"
 		d.Remedy, d.Command = remedy.Text("restart the nodes"), remedy.Recover()

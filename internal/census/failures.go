@@ -56,14 +56,14 @@ func (d *Diagnosis) applyContainerFailures(suspects []nodeReport, failures []wor
 	for i, failure := range failures {
 		if affected := affectedByKind[failure.Kind]; failure.Kind != "" {
 			affectedByKind[failure.Kind] = affectedNodes{append(affected.names, suspects[i].name),
-				affected.power + suspects[i].power, cmp.Or(affected.detail, failure.String())}
+				affected.power + suspects[i].power, cmp.Or(affected.detail, failure.String()), cmp.Or(affected.pod, suspects[i].pod)}
 		}
 		if affectedByKind[failure.Kind].power > affectedByKind[worst].power {
 			worst = failure.Kind
 		}
 	}
 	affected, cause := affectedByKind[worst], environmentCauses[worst]
-	originalNodesWithDetail := affectedNodes{d.affected.names, d.affected.power, affected.detail}
+	originalNodesWithDetail := affectedNodes{d.affected.names, d.affected.power, affected.detail, d.affected.pod}
 	switch affectsAllSuspects := len(affected.names) == len(suspects); {
 	case worst == "":
 	case cause != "" && affectsAllSuspects && d.Cause == CauseBinaryFails:

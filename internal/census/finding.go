@@ -10,6 +10,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
@@ -76,6 +77,10 @@ func (s FindingSubject) Finding(verdict Verdict) Finding {
 	if i := ruleIndex(verdict.Reason); i < len(Rules) {
 		finding.Recommendation = Rules[i].Recommend(s)
 	}
+	if verdict.Reason == ReasonJailed && s.Pod != nil && !workload.IsReady(s.Pod) { // unjail would be refused
+		pod := s.PodFinding(time.Now())
+		finding.Recommendation = Recommendation{remedy.New("it can be unjailed once its pod is ready; %s", pod.Advice), pod.Command}
+	}
 	return finding
 }
 
@@ -136,6 +141,12 @@ func (c *Census) ChainFinding(vnet *v1alpha1.ValidatorNetwork) Finding {
 		f.Recommendation = recommendHaltDiagnosis
 	}
 	return f
+}
+
+// LostQuorumFinding returns the finding for a chain that has stopped at a height, and whose ready pods lack a quorum.
+func LostQuorumFinding(height int64) Finding {
+	message := fmt.Sprintf("the chain is halted at height %d, and the ready pods lack a quorum", height)
+	return Finding{Verdict: Verdict{Down, ReasonHalted, message}, Recommendation: recommendHaltDiagnosis}
 }
 
 var recommendHaltDiagnosis = Recommendation{remedy.Text("find the cause, and the command that restarts the chain"), remedy.Doctor()}

@@ -2,6 +2,7 @@ package remedy
 
 import (
 	"cmp"
+	"strconv"
 	"strings"
 
 	"github.com/rollcall-dev/rollcall/internal/operation"
@@ -82,6 +83,9 @@ func Doctor() Command { return plugin("doctor") }
 
 // Status prints the state of the network.
 func Status() Command { return plugin("status") }
+
+// Board serves the dashboard on a port.
+func Board(port int) Command { return plugin("board", "--port", strconv.Itoa(port)) }
 
 // Reinstate takes validators off the retired list (the validators that a user has removed by name), so that the network
 // stakes and runs them again.

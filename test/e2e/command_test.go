@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -58,8 +59,25 @@ type invocation struct {
 	done   chan struct{}
 }
 
-// submit starts a command of the plugin. The process ends with the scenario.
+// submit is like submitAsTyped, but lets a command print every step, to which a scenario may react.
 func (n *network) submit(t *testing.T, args ...string) *invocation {
+	t.Helper()
+	if n.installed == thisRelease {
+		args = withDetails(args)
+	}
+	return n.submitAsTyped(t, args...)
+}
+
+// withDetails adds --verbose to the arguments of an operation, follow or doctor.
+func withDetails(args []string) []string {
+	if len(args) == 0 || args[0] == "status" {
+		return args
+	}
+	return slices.Insert(slices.Clone(args), 1, "--verbose")
+}
+
+// submitAsTyped starts a command of the plugin. The process ends with the scenario.
+func (n *network) submitAsTyped(t *testing.T, args ...string) *invocation {
 	t.Helper()
 	t.Logf("height %d: kubectl rollcall %s", n.audit.height, strings.Join(args, " "))
 	return background(t, exec.CommandContext(t.Context(), n.installed.plugin, append([]string{"-n", n.namespace}, args...)...))

@@ -28,7 +28,7 @@ func (d *demo) rollcall(t *testing.T, args ...string) (string, int) {
 }
 
 func pluginArgs(args ...string) []string {
-	return append([]string{"rollcall", "-n", namespace, "--network", networkName}, args...)
+	return append([]string{"rollcall", "-n", namespace, "--network", networkName}, withDetails(args)...)
 }
 
 // typedReason has what Kubernetes replaces in a container's variable.

@@ -71,9 +71,8 @@ func mainStory(t *testing.T, d *demo) {
 		before := d.chain().heightNow(t)
 		out, code := readme.run(t, d, `kubectl rollcall scale 5 --reason "quieter"`)
 		require.Zero(t, code, out)
-		for _, step := range []string{"acquire-lock", "wait-ready", "stake", "verify-consensus", "release-lock"} {
-			require.Regexp(t, `(?m)^  `+step+` `, out, "what each step says")
-		}
+		require.Regexp(t, `(?s)Plan: .*validator-4 staked.*verified at height`, out)
+		require.LessOrEqual(t, strings.Count(out, "\n")-strings.Count(out, " waiting: "), 9, "lines besides the waits, whose number depends on the host:\n%s", out)
 		return d.requireSigning(t, 5) + "; " + d.sent(t, before, 1)
 	})
 

@@ -8,7 +8,6 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"filippo.io/age"
 	"github.com/stretchr/testify/assert"
@@ -20,6 +19,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/doctor"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
 
 // The first attempt names a variable that the binary does not read. The second derives the name.
@@ -161,21 +161,28 @@ func invalidPruning(t *testing.T, s *scriptedSite) {
 
 func invalidSetting(t *testing.T, s *scriptedSite, value, nodeError string) {
 	t.Helper()
-	// The margin covers the kubelet's first back-off, and the steps that end a run. A block takes at least a second.
-	const ordinal, margin = 2, 40
-	const maxBlocks = int64(troubleAfter/time.Second) + margin
-	before, pods := s.pod(t, ordinal), s.podUIDs(t)
+	const ordinal = 2
+	pods := s.podUIDs(t)
 	s.helmUpgrade(t, value)
-	var crashedAt int64
-	s.onPoll = func() {
-		if crashedAt > 0 {
-			require.Less(t, s.audit.height-crashedAt, maxBlocks, "the run continues although the previous revision crashes")
-		} else if p := s.findPod(t, ordinal); p != nil && p.UID != before.UID && revisionOf(p) == revisionOf(before) && lastExit(p, "node") != nil {
-			crashedAt = s.audit.height
-		}
+	assertMentions(t, s.operate(t, fault.TimedOut, "roll", validator(ordinal)), nodeError, "ConfigMap node-settings", "was rolled back")
+	s.awaitHealthy(t) // without the user's help
+	require.NotContains(t, s.outputOf(t, fault.OK, "status"), "may run older settings")
+
+	// The same edit reaches a node outside a roll.
+	s.helmUpgrade(t, value)
+	s.kubectl(t, "delete", "pod", s.pod(t, ordinal).Name)
+	s.until(t, "the crash", func() bool {
+		pod := s.findPod(t, ordinal)
+		return pod != nil && workload.IsCrashLooping(pod)
+	})
+	for _, view := range []string{"status", "doctor"} {
+		p := s.submitAsTyped(t, view)
+		s.exitCode(t, p)
+		t.Log(p.output.String())
+		lines := strings.SplitAfterN(p.output.String(), "\n", 6)
+		assertMentions(t, strings.Join(lines[:min(5, len(lines))], ""), nodeError, "roll "+validator(ordinal))
+		require.NotContains(t, p.output.String(), "roll "+validator(0), "advice to spread the setting")
 	}
-	assertMentions(t, s.operate(t, fault.TimedOut, "roll", validator(ordinal)), nodeError, "node-settings")
-	s.onPoll = nil
 
 	s.helmUpgrade(t)
 	s.operate(t, fault.OK, "roll", validator(ordinal), "--lock-wait=0s")

@@ -64,6 +64,9 @@ func badSettings(t *testing.T, n *network) {
 	n.requireExit(t, n.submit(t, "roll", validator(3)), fault.TimedOut)
 	n.awaitHealthy(t) // although the ConfigMap is still wrong
 	n.requireOnlyRestarted(t, before, 3)
+	status := n.outputOf(t, fault.OK, "status")
+	assertMentions(t, status, validator(3)+" failed with the last change of ConfigMap chain-settings, and returned to the previous settings")
+	require.NotContains(t, status, "roll "+validator(0), "advice to spread the setting")
 	n.setConfig(t, good)
 }
 

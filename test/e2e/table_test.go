@@ -92,6 +92,7 @@ func operationScenarios() []scenario.Group {
 			row("replaced-secret", landing, "keys", replacedSecret),
 			row("copied-volume", landing, "keys", copiedVolume),
 			row("bad-settings", gate, "roll", badSettings),
+			row("frozen-quorum", gate, "plugin", frozenQuorum),
 			row("evicted-roll", gate, "roll", evictedRoll)),
 		on(oneNode, devnet(options{name: "batches", validators: 7, candidates: 7, jailAfter: 90}),
 			row("failed-batch", extended, "roll", failedBatch)),
@@ -192,7 +193,7 @@ func adoptionScenarios() []scenario.Group {
 			row("unknown-home", extended, "mistakes", unknownHome), // precedes the first restart
 			row("late-exit", extended, "mistakes roll", lateExit),
 			row("configmap-pruned-at-halt", extended, "mistakes upgrade", prunedAtHalt),
-			row("invalid-setting-without-checksum", extended, "mistakes roll", invalidPruning),
+			row("invalid-setting-without-checksum", gate, "mistakes roll", invalidPruning),
 			row("moved-tag", extended, "mistakes roll", movedTag)),
 		on(oneNode, scriptedChart(scriptedOptions{name: "data-refusal", values: []string{claimBesideHome}}),
 			row("visible-data-loss", extended, "mistakes", visibleDataLoss)),

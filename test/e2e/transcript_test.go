@@ -30,7 +30,7 @@ func (r recorder) record(t *testing.T, name string, want fault.Code, command str
 	if slices.Contains([]string{"remove", "replace", "recover"}, args[0]) { // a guide's reader confirms on a terminal
 		args = append(args, "--yes")
 	}
-	p := r.submit(t, args...)
+	p := r.submitAsTyped(t, args...)
 	assert.Equal(t, want, r.exitCode(t, p), "exit code of %s", command)
 	r.compare(t, name, command, p.output.String())
 	return p.output.String()

@@ -6,6 +6,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"net/netip"
 	"os"
 	"os/exec"
 	"runtime"
@@ -16,6 +17,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/board"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
@@ -48,7 +50,8 @@ names of validators and users, and the reasons given for operations.`,
 			if open {
 				openBrowser(address)
 			}
-			return newBoard(cmd, session, validatorNetwork).Serve(cmd.Context(), listener)
+			restart := remedy.Board(int(netip.MustParseAddrPort(listener.Addr().String()).Port()))
+			return newBoard(cmd, session, validatorNetwork, restart).Serve(cmd.Context(), listener)
 		},
 	}
 	cmd.Flags().IntVar(&port, "port", port, "port on 127.0.0.1; without this flag, a free port is used if the default is in use")
@@ -57,10 +60,10 @@ names of validators and users, and the reasons given for operations.`,
 }
 
 // newBoard returns a dashboard that reads a network from outside the cluster, with the user's credentials.
-func newBoard(cmd *cobra.Command, s *step.Session, n *v1alpha1.ValidatorNetwork) *board.Board {
+func newBoard(cmd *cobra.Command, s *step.Session, n *v1alpha1.ValidatorNetwork, restart remedy.Command) *board.Board {
 	quietSession := *s
 	quietSession.SetLogger(slog.New(slog.DiscardHandler)) // the page shows the errors that matter
-	return board.New(board.PluginSource(&quietSession), n, board.Options{Caller: callerFromFlags(cmd)})
+	return board.New(board.PluginSource(&quietSession), n, board.Options{Caller: callerFromFlags(cmd), RestartCommand: restart})
 }
 
 // listenForBoard listens on a loopback port. If that fails and the user has not set --port, it uses any free port.

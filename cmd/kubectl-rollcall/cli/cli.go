@@ -79,6 +79,7 @@ func (o *globalOptions) addGlobalFlags(root *cobra.Command) {
 	flags.VisitAll(func(f *pflag.Flag) {
 		f.Hidden = !slices.Contains([]string{"context", "kubeconfig", "namespace"}, f.Name)
 	})
+	flags.Bool(verboseFlag, false, "also print what is right or routine: every step of a run, its tables, and the checks that have passed")
 	root.SetUsageTemplate(root.UsageTemplate() + "\nThe other connection flags of kubectl, such as --as and --token, are also accepted.\n")
 	flags.StringVar(&o.network, "network", "", "name of the ValidatorNetwork; optional if the namespace has only one")
 	completeFlag(root, "network", completeValue(o.networkNames))

@@ -29,8 +29,9 @@ new cluster it lists what is still missing. Of each member cluster, it checks th
 the stored credentials with their permissions.
 
 The command changes nothing in the cluster. It lists the results in the order failed, warning,
-unknown, info and ok. A check for which you lack permission is unknown. The exit code is 2 if
-a check fails. In JSON and YAML, failed is "WRONG", and info is "none" or "differs".
+unknown and info, with a cause before its consequences. It counts the checks that have passed,
+and lists them with --verbose. A check for which you lack permission is unknown. The exit code
+is 2 if a check fails. In JSON and YAML, failed is "WRONG", and info is "none" or "differs".
 
 With --report it also writes an archive for a bug report: the findings, the ValidatorNetwork,
 the lock, the state of pods and workloads, events, Roles and the logs of Rollcall's pods. The
@@ -56,7 +57,7 @@ URLs and text that resembles a key are redacted. Names and addresses remain.`,
 				}
 				defer archive.Close()
 			}
-			var result doctorResult
+			result := doctorResult{verbose: isVerbose(cmd)}
 			for _, check := range doctor.Run(ctx, session, contexts, o.network, account) {
 				result.Checks = append(result.Checks, check.For(callerFromFlags(cmd)))
 			}
@@ -94,6 +95,8 @@ func otherMemberClusters(s *step.Session) []string {
 // doctorResult is the output of doctor.
 type doctorResult struct {
 	Checks []doctor.Check `json:"checks"`
+
+	verbose bool // the text also lists the checks that have passed
 }
 
 // failureError returns an error that names the failed checks, or nil if no check failed.

@@ -43,11 +43,17 @@ type logStreamer struct {
 	done         chan struct{} // closed when all logs are printed
 }
 
+func newLogPrinter(caller remedy.Caller, out, errOut io.Writer, brief bool) *steplog.Printer {
+	printer := steplog.NewPrinter(newProgress(out, errOut), caller)
+	printer.Brief = brief
+	return printer
+}
+
 // followLogs starts to print the logs of the pods that match a label selector. The caller must call stop.
-func followLogs(ctx context.Context, s *step.Session, caller remedy.Caller, selector string, out, errOut io.Writer) *logStreamer {
+func followLogs(ctx context.Context, s *step.Session, printer *steplog.Printer, selector string) *logStreamer {
 	ctx, cancel := context.WithCancel(ctx)
 	f := &logStreamer{
-		Printer: steplog.NewPrinter(newProgress(out, errOut), caller),
+		Printer: printer,
 		cancel:  cancel, runEnded: make(chan struct{}), done: make(chan struct{}),
 	}
 	f.markRunEnded = sync.OnceFunc(func() { close(f.runEnded) })

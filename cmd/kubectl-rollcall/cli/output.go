@@ -9,6 +9,9 @@ import (
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	kjson "k8s.io/apimachinery/pkg/util/json"
+	"k8s.io/cli-runtime/pkg/printers"
 	"sigs.k8s.io/yaml"
 )
 
@@ -19,15 +22,17 @@ type result interface {
 
 // The values of --output. Without the flag a result is printed as text.
 const (
-	formatJSON = "json"
-	formatYAML = "yaml"
-	formatWide = "wide"
+	formatJSON     = "json"
+	formatYAML     = "yaml"
+	formatWide     = "wide"
+	formatJSONPath = "jsonpath=" // followed by a template
 )
 
 // outputFlag is the value of the flag --output. It prints results in the selected format.
 type outputFlag struct {
-	format  string
-	allowed []string
+	format   string
+	allowed  []string
+	jsonPath *printers.JSONPathPrinter // nil for any other format
 	// submittedRun is the Workflow or Job that the command has submitted; it is printed with an error. It points to the zero value before the
 	// submission, and is nil for a command that never submits anything.
 	submittedRun *runResult
@@ -36,7 +41,7 @@ type outputFlag struct {
 // addOutputFlag adds --output, which accepts json, yaml and the extra formats.
 func addOutputFlag(cmd *cobra.Command, extra ...string) *outputFlag {
 	o := &outputFlag{allowed: append([]string{formatJSON, formatYAML}, extra...)}
-	cmd.Flags().VarP(o, "output", "o", "output format, one of: "+strings.Join(o.allowed, ", "))
+	cmd.Flags().VarP(o, "output", "o", "output format, one of: "+o.describeFormats())
 	completeFlag(cmd, "output", cobra.FixedCompletions(o.allowed, cobra.ShellCompDirectiveNoFileComp))
 	return o
 }
@@ -56,15 +61,29 @@ func (o *outputFlag) Type() string { return "string" }
 
 // Set implements pflag.Value.
 func (o *outputFlag) Set(format string) error {
-	if format != "" && !slices.Contains(o.allowed, format) {
-		return fmt.Errorf("allowed formats are %s", strings.Join(o.allowed, ", "))
+	o.jsonPath = nil
+	if template, found := strings.CutPrefix(format, formatJSONPath); found {
+		printer, err := printers.NewJSONPathPrinter(template)
+		if err != nil {
+			return err
+		}
+		printer.AllowMissingKeys(true) // as in kubectl get
+		o.jsonPath = printer
+	} else if format != "" && !slices.Contains(o.allowed, format) {
+		return fmt.Errorf("allowed formats are %s", o.describeFormats())
 	}
 	o.format = format
 	return nil
 }
 
-// isStructured reports whether the format is JSON or YAML. Standard output is then reserved for that one document.
-func (o *outputFlag) isStructured() bool { return o.format == formatJSON || o.format == formatYAML }
+func (o *outputFlag) describeFormats() string {
+	return strings.Join(o.allowed, ", ") + ", " + formatJSONPath + "TEMPLATE"
+}
+
+// isStructured reports whether the format is JSON, YAML or a JSONPath template. Standard output is then reserved for that one document.
+func (o *outputFlag) isStructured() bool {
+	return o.format == formatJSON || o.format == formatYAML || o.jsonPath != nil
+}
 
 // progressWriter returns where a command writes text other than its result.
 func (o *outputFlag) progressWriter(cmd *cobra.Command) io.Writer {
@@ -82,8 +101,19 @@ func (o *outputFlag) print(w io.Writer, r result) error {
 	return r.writeText(w)
 }
 
-// encode writes a value as JSON or YAML.
+// encode writes a value in the structured format.
 func (o *outputFlag) encode(w io.Writer, value any) error {
+	if o.jsonPath != nil {
+		text, err := json.Marshal(value)
+		if err != nil {
+			return err
+		}
+		var object unstructured.Unstructured
+		if err := kjson.Unmarshal(text, &object.Object); err != nil { // keeps integers, which a float would print with an exponent
+			return err
+		}
+		return o.jsonPath.PrintObj(&object, w)
+	}
 	if o.format == formatJSON {
 		e := json.NewEncoder(w)
 		e.SetIndent("", "  ")
@@ -114,4 +144,12 @@ func orEmpty[T any](s []T) []T {
 		return []T{}
 	}
 	return s
+}
+
+const verboseFlag = "verbose"
+
+// isVerbose reports whether the user has asked for everything that a command knows.
+func isVerbose(cmd *cobra.Command) bool {
+	verbose, _ := cmd.Flags().GetBool(verboseFlag) // the root command defines the flag
+	return verbose
 }

@@ -61,7 +61,7 @@ func (o *globalOptions) statusCommand() *cobra.Command {
 	var output *outputFlag
 	var watch bool
 	cmd := &cobra.Command{
-		Use:   "status",
+		Use:   "status [NETWORK]",
 		Short: "Show which validators are signing, and the state of the network",
 		Long: `Queries the nodes for the validators that are signing now, and shows which Kubernetes node
 or zone the chain cannot lose. The lock, the last operation, drift, transitions and upgrades
@@ -73,9 +73,19 @@ live.followers has the sentries and RPC nodes. remedies has the commands that th
 and the diagnosis advise.`,
 		Example: `  kubectl rollcall status
   kubectl rollcall status -w           # until Ctrl-C
+  kubectl rollcall status -o jsonpath='{.verdict.state}'
   kubectl rollcall status -o json | jq -r '.live.validators[] | select(.signing | not) | .name'`,
-		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
+		Args:              cobra.MaximumNArgs(1),
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) > 0 {
+				if o.network != "" && o.network != args[0] {
+					return usageError(cmd, fault.Config, fmt.Errorf("the argument %q differs from --network %q", args[0], o.network))
+				}
+				if err := cmd.Flags().Set("network", args[0]); err != nil { // the advised commands then name the network too
+					return err
+				}
+			}
 			session, preloaded, err := o.loadNetwork(cmd)
 			if err != nil {
 				return err
@@ -90,7 +100,7 @@ and the diagnosis advise.`,
 						return err
 					}
 				}
-				view := statusView{Network: n, caller: callerFromFlags(cmd), wide: output.format == formatWide}
+				view := statusView{Network: n, caller: callerFromFlags(cmd), wide: output.format == formatWide || isVerbose(cmd)}
 				if networkLock, err := session.NewReadOnlyLock(n); err == nil {
 					if info, err := networkLock.Inspect(ctx); err == nil {
 						view.Lock = &info
@@ -102,13 +112,13 @@ and the diagnosis advise.`,
 					view.censusErr = fault.New(fault.Transient, "the genesis Job has not generated the keys yet").
 						WithAdvice("if that lasts, find the cause with: %s", remedy.Doctor())
 				}
-				view.Failures = view.readFailures(ctx, explainer)
 				if view.census != nil {
 					view.StaleSettings = session.RestartChecker(view.census.NodeStates).StaleSettings(ctx)
 				}
+				view.Failures = view.readFailures(ctx, explainer)
 				if view.census == nil { // the dashboard needs fewer permissions than a census, and only one reachable chain node
 					if fallback == nil {
-						fallback = newBoard(cmd, session, n)
+						fallback = newBoard(cmd, session, n, remedy.Command{})
 					}
 					ctx, cancel := context.WithTimeout(ctx, fallbackTimeout)
 					defer cancel()

@@ -21,8 +21,8 @@ const maxDomainsShown = 8
 var outcomeColours = map[domains.LossOutcome]string{domains.ChainContinues: green, domains.ChainHalts: yellow, domains.OutcomeUnknown: yellow}
 
 // powerDistributions returns, for each kind of failure domain, how the voting power is distributed. It returns nil if the pods and the chain
-// could not be observed. A kind for which no domain is known, such as zones in a cluster without zone labels, is included only with -o wide,
-// or if spec.safety.survive requires the chain to survive the loss of such a domain.
+// could not be observed. A kind for which no domain is known, such as zones in a cluster without zone labels, or whose only domain has all
+// validators, is included only with -o wide, or if spec.safety.survive requires the chain to survive the loss of such a domain.
 func (view statusView) powerDistributions() []domains.Distribution {
 	if view.census == nil {
 		return nil
@@ -34,7 +34,8 @@ func (view statusView) powerDistributions() []domains.Distribution {
 		return nil
 	}
 	return slices.DeleteFunc(view.census.Placement().Distributions(view.Network.Spec.Safety.Survive), func(distribution domains.Distribution) bool {
-		return !distribution.HasKnownDomains() && !view.wide && distribution.Kind != view.Network.Spec.Safety.Survive
+		isTrivial := !distribution.HasKnownDomains() || len(distribution.Domains) == 1 && distribution.Domains[0].Power == distribution.Total
+		return isTrivial && !view.wide && distribution.Kind != view.Network.Spec.Safety.Survive
 	})
 }
 

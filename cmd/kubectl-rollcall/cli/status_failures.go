@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"io"
 	"maps"
 	"slices"
 	"strings"
@@ -22,6 +23,9 @@ type podFailure struct {
 	Pod     string               `json:"pod"`
 	Reason  workload.FailureKind `json:"reason"`
 	Message string               `json:"message"`
+	Next    string               `json:"next,omitempty"`
+
+	node string // the name of the node, if Next is set
 }
 
 // readFailures explains the first few pods whose chain nodes do not work, and the pods that could not be created.
@@ -46,14 +50,42 @@ func (view statusView) readFailures(ctx context.Context, explainer *workload.Exp
 	explanations := explainer.Explain(ctx, failingPods, time.Now())
 	for _, pod := range failingPods {
 		if explanation, ok := explanations[pod.Name]; ok {
-			failures = append(failures, podFailure{explanation.Pod, explanation.Kind, explanation.Text})
+			failure := podFailure{Pod: explanation.Pod, Reason: explanation.Kind, Message: explanation.Text}
+			// The row of an unfinished change has its own advice, and so has the diagnosis of a halt.
+			if ordinal := workloads.OrdinalOf(pod); network.TransitionOf(view.Network, ordinal) == nil && view.fullDiagnosis == nil {
+				failure.node = workloads.Layout.Name(ordinal)
+				failure.Next = view.caller.Render(live.RepairAdvice(failure.node, pod, explanation, view.StaleSettings))
+			}
+			failures = append(failures, failure)
 		}
 	}
 	creationFailures := workload.CreateFailures(ctx, explainer.Clients, workloads, workloads.ExpectedNodes())
 	for _, ordinal := range slices.Sorted(maps.Keys(creationFailures)) {
-		failures = append(failures, podFailure{creationFailures[ordinal].Pod, creationFailures[ordinal].Kind, creationFailures[ordinal].Text})
+		failures = append(failures, podFailure{Pod: creationFailures[ordinal].Pod, Reason: creationFailures[ordinal].Kind, Message: creationFailures[ordinal].Text})
 	}
 	return failures
+}
+
+// writeCauseRows prints the failures that explain the other rows, each with its repair.
+func (view statusView) writeCauseRows(w io.Writer, row func(label, text string)) {
+	view.writeDiagnosisRows(w, row)
+	for _, failed := range view.Failures {
+		row("Failure", colourize(w, red, "pod "+failed.Pod+", "+failed.Message))
+		if failed.Next != "" {
+			row("Next", failed.Next)
+		}
+	}
+	for _, stale := range view.StaleSettings {
+		row("Settings", colourize(w, yellow, stale.String()))
+		if !slices.ContainsFunc(stale.FailedNodes, view.hasRepairAdvice) {
+			row("", view.caller.Render(stale.Advice()))
+		}
+	}
+}
+
+// hasRepairAdvice reports whether a node's failure is printed with advice.
+func (view statusView) hasRepairAdvice(node string) bool {
+	return slices.ContainsFunc(view.Failures, func(failure podFailure) bool { return failure.node == node })
 }
 
 // describeJailRisk returns text that states whether a validator is jailed, or at which height it will be jailed for missing blocks. The

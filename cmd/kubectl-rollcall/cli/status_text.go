@@ -20,7 +20,6 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
-	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/lock"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -74,15 +73,9 @@ func (view statusView) writeText(w io.Writer) error {
 	if view.censusErr != nil {
 		row("Not live", colourize(w, yellow, view.censusErrorText()))
 	}
+	view.writeCauseRows(w, row)
 	view.writeValidatorRows(w, n, row)
 	view.writeFollowerRows(w, row)
-	for _, failed := range view.Failures {
-		row("Failure", colourize(w, red, "pod "+failed.Pod+", "+failed.Message))
-	}
-	for _, stale := range view.StaleSettings {
-		row("Settings", colourize(w, yellow, view.caller.Render(remedy.New("%s; run: %s", stale, remedy.Roll(stale.Nodes...)))))
-	}
-	view.writeDiagnosisRows(w, row)
 	view.writeDomainRows(w, row)
 	view.writeConditionRows(w, n, row)
 	view.writePendingWorkRows(w, n, row)
@@ -182,7 +175,8 @@ func (view statusView) writeValidatorRows(w io.Writer, n *v1alpha1.ValidatorNetw
 // even during a transition.
 func (view statusView) writeAdviceRow(ordinal int, problem census.Finding, row func(label, text string)) {
 	isPodLost := problem.Reason == census.ReasonNodeLost || problem.Reason == census.ReasonPodOverdue
-	if !problem.FullAdvice().IsEmpty() && (isPodLost || network.TransitionOf(view.Network, ordinal) == nil) {
+	hasOtherAdvice := network.TransitionOf(view.Network, ordinal) != nil || view.hasRepairAdvice(problem.Node)
+	if !problem.FullAdvice().IsEmpty() && (isPodLost || !hasOtherAdvice) {
 		row("", view.caller.Render(problem.FullAdvice()))
 	}
 }
@@ -263,7 +257,7 @@ func (view statusView) writePendingWorkRows(w io.Writer, n *v1alpha1.ValidatorNe
 			if n.Status.Upgrades[i].Skipped {
 				state = fmt.Sprintf("skipped at height %d", n.Status.Upgrades[i].Height)
 			} else if n.Status.Upgrades[i].Applied {
-				state = fmt.Sprintf("applied at height %d", n.Status.Upgrades[i].Height)
+				state = strings.TrimSuffix(fmt.Sprintf("applied at height %d", n.Status.Upgrades[i].Height), " at height 0")
 			}
 		}
 		row("Upgrade", fmt.Sprintf("%s with %s: %s", upgrade.Name, cmp.Or(upgrade.Image, "the pod template"), state))

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/doctor"
 	"github.com/rollcall-dev/rollcall/internal/board"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	fake "github.com/rollcall-dev/rollcall/internal/census/verdict/verdicttest"
@@ -210,7 +211,7 @@ func TestAFindingForASigningValidatorIsInEveryView(t *testing.T) {
 func TestAnOverdueBlockIsUnknownInEveryView(t *testing.T) {
 	t.Parallel()
 	n, c := fake.Scenario{Roles: []fake.Role{fake.Signing, fake.Signing, fake.Unready, fake.Unready}}.Build(time.Now())
-	c.BlockTime = c.TakenAt.Add(-15 * time.Second)
+	c.BlockTime = c.TakenAt.Add(-5 * time.Second)
 	p := statusView{Network: n, census: c}
 	text := statusText(t, p)
 	require.Equal(t, "Signing status unknown", p.dashboardView().Headline)
@@ -218,6 +219,11 @@ func TestAnOverdueBlockIsUnknownInEveryView(t *testing.T) {
 	require.Regexp(t, `Ready +False: the block after height 200 is overdue`, text)
 	require.Regexp(t, `validator-0 +Bonded +\? `, text)
 	require.EqualValues(t, "Unknown", p.withLiveValues().Verdict.State)
+
+	c.BlockTime = c.TakenAt.Add(-15 * time.Second)
+	require.Equal(t, "The chain is halted", p.dashboardView().Headline)
+	require.Regexp(t, `Ready +False: the chain is halted at height 200`, statusText(t, p))
+	require.Contains(t, doctor.Consensus(n, c, nil).Message, "the chain is halted at height 200")
 }
 
 func TestSignaturesWithoutACensusAreNoAllClear(t *testing.T) {

@@ -46,7 +46,7 @@ func (t *target) submit(cmd *cobra.Command, flags runnerFlags, values operation.
 // followRun prints the progress of the target's run until it ends, and returns its error.
 func (t *target) followRun(cmd *cobra.Command, runner runs.Runner, followOptions runs.FollowOptions, dryRun bool) error {
 	ctx, out, run := cmd.Context(), cmd.OutOrStdout(), t.run
-	logs := followLogs(ctx, t.session, callerFromFlags(cmd), run.PodSelector(), out, cmd.ErrOrStderr())
+	logs := followLogs(ctx, t.session, newLogPrinter(callerFromFlags(cmd), out, cmd.ErrOrStderr(), !dryRun && !isVerbose(cmd)), run.PodSelector())
 	followOptions.OnWaiting = logs.printWaitReason
 	// succeededEarly means that the ValidatorNetwork's status has recorded the success before the Workflow or Job has ended.
 	outcome, succeededEarly, err := t.awaitRun(ctx, runner, followOptions, logs, dryRun)

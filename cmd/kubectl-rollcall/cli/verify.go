@@ -62,7 +62,7 @@ func runVerifyJob(
 		return nil, err
 	}
 	defer jobs.Delete(ctx, run)
-	logs := followLogs(ctx, s, caller, run.PodSelector(), out, errOut)
+	logs := followLogs(ctx, s, newLogPrinter(caller, out, errOut, false /* brief */), run.PodSelector())
 	outcome, err := jobs.Follow(ctx, run, runs.FollowOptions{DeleteIfNotStarted: true, OnWaiting: logs.printWaitReason})
 	results := logs.stop(err == nil)
 	switch {

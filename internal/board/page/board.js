@@ -149,7 +149,7 @@ function follower(f) {
 function adviceItem(a) {
   const item = el('li', {}, el('b', {}, isolated(a.what)), isolated(a.why ?? ''))
   if (a.why && a.run) item.append(el('br', {}))
-  if (a.run) item.append(el('code', {}, a.run))
+  if (a.run) item.append(el('code', {tabindex: 0}, a.run))
   return item
 }
 
@@ -178,14 +178,22 @@ function draw(p) {
   $('record').hidden = !p.conditions
   updatePart('conditions', p.conditions, () => (p.conditions ?? []).flatMap(c => [el('dt', {}, c.is), el('dd', {class: 'quiet'}, folded(c.said))]))
   $('past').hidden = !p.history
-  updatePart('history', p.history, () => (p.history ?? []).map(h => el('li', {}, el('span', {}, h.what, ...h.who ? [' by ', isolated(h.who)] : []),
-    el('span', {class: 'quiet'}, h.when), el('div', {class: h.failed && !h.superseded ? 'wrong' : 'quiet'}, folded(h.said)))))
+  drawHistory(p.history ?? [])
+  setText($('scale'), p.scale)
+}
+
+// The ages are updated in place, so that an opened error stays open.
+function drawHistory(history) {
+  updatePart('history', history.map(h => ({...h, when: ''})), () => history.map(h => el('li', {},
+    el('span', {}, h.what, ...h.who ? [' by ', isolated(h.who)] : [], ...h.why ? [': \u201c', isolated(h.why), '\u201d'] : []),
+    el('span', {class: 'quiet'}), el('div', {class: h.failed && !h.superseded ? 'wrong' : 'quiet'}, folded(h.said)))))
+  history.forEach((h, i) => setText($('history').children[i].children[1], h.when))
 }
 
 // Polling, and the state of the connection.
 
-const maxFailures = 3 // consecutive failed requests after which the page reports a lost connection
-let version, timer, respondedAt
+const maxFailures = 2 // consecutive failed requests after which the page reports a lost connection
+let version, timer, respondedAt, restartCommand
 let lastResponse = ''
 let pollCount = 0, failures = 0, latestPollID = 0
 
@@ -195,7 +203,7 @@ function showDisconnected() {
     mood: 'unsure', title: 'The board is disconnected \u00b7 Rollcall', headline: 'The board is disconnected', aloud: 'The board is disconnected',
     block: respondedAt ? `as of ${respondedAt.toLocaleTimeString()}` : '',
     detail: 'This page reconnects automatically when the board is running again.',
-    advice: [{what: 'Restart the board', why: 'The command has exited, or the connection to it was lost.', run: 'kubectl rollcall board'}],
+    advice: [{what: 'Restart the board', why: 'The command has exited, or the connection to it was lost.', run: restartCommand}],
   })
   $('main').hidden = false
   $('margin').hidden = $('board').hidden = true // their statements are in the present tense
@@ -205,7 +213,7 @@ async function poll() {
   const pollID = ++latestPollID // a tab that becomes visible polls immediately, and only the newest poll schedules another
   clearTimeout(timer)
   try {
-    const response = await fetch('data.json', {cache: 'no-cache', signal: AbortSignal.timeout(5000)})
+    const response = await fetch('data.json', {cache: 'no-cache', signal: AbortSignal.timeout(3000)})
     if (!response.ok) throw new Error(response.status)
     const text = await response.text()
     respondedAt = new Date()
@@ -214,6 +222,7 @@ async function poll() {
       const p = JSON.parse(text)
       if (version && version !== p.version) return location.reload() // another version of Rollcall serves the page now
       version = p.version
+      restartCommand = p.restart
       draw(p)
       lastResponse = text
     }

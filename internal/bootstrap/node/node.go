@@ -79,7 +79,7 @@ type Config struct {
 }
 
 // Run prepares the volume, runs the chain binary until it exits, and returns the binary's exit code. It returns an
-// error if the binary was not started, or has failed with changed settings (exit code ExitBadSettings).
+// error if the binary was not started, or has failed with changed settings (exit code nodeapi.ExitCodeBadSettings).
 func Run(ctx context.Context, c Config, log *slog.Logger) (code int, err error) {
 	var outdated *outdatedDataError
 	for {

@@ -21,10 +21,6 @@ import (
 // settings that worked. If the node fails with different settings from ConfigMap chain-settings, its container exits,
 // and the next start in the same pod uses that copy.
 
-// ExitBadSettings is the exit code for a node that has failed with changed settings. The next start
-// in the same pod uses the last settings that worked. It is EX_CONFIG of sysexits.h.
-const ExitBadSettings fault.Code = 78
-
 // settingsFiles are the TOML entries of the ConfigMap chain-settings, by name.
 type settingsFiles map[string]string
 
@@ -110,7 +106,7 @@ func (t settingsTrial) recordFailure(cause string) error {
 		if err := saveSettings(t.config.rejectedSettingsFile(), savedSettings{Files: t.configMapFiles}); err != nil {
 			return err
 		}
-		return fault.New(ExitBadSettings, "%s failed with changed settings: %s", t.config.Name, cause).
+		return fault.New(nodeapi.ExitCodeBadSettings, "%s failed with changed settings: %s", t.config.Name, cause).
 			WithAdvice("the container restarts with the last settings that worked; fix ConfigMap chain-settings and run %s", remedy.Roll())
 	}
 	return nil

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 )
 
 // provenSite is a pod whose volume has followed its chain with the ConfigMap's settings.
@@ -50,7 +51,7 @@ func TestTheNextStartInAPodUsesTheSettingsThatWorked(t *testing.T) {
 
 			write(t, c.SettingsDir+"/app.toml", "rate = 3.0\n")
 			_, err := run(t, c)
-			require.Equal(t, ExitBadSettings, fault.CodeOf(err))
+			require.EqualValues(t, nodeapi.ExitCodeBadSettings, fault.CodeOf(err))
 			require.InDelta(t, 3.0, settings(t, c.Home, "saw-app.toml")["rate"], 0, "a corrected ConfigMap is tried in the same pod")
 		})
 	}

@@ -12,6 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
 	"github.com/rollcall-dev/rollcall/internal/concurrent"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
@@ -19,6 +20,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/state/configcopy"
 )
 
 // This file finds chain nodes that run with outdated settings, because a ConfigMap was edited after they started.
@@ -29,10 +32,30 @@ import (
 type StaleSetting struct {
 	ConfigMap string   `json:"configMap"`
 	Nodes     []string `json:"nodes"`
+	// FailedNodes crash with the present content, or have returned to their previous settings after such a crash.
+	FailedNodes []string `json:"failedNodes,omitempty"`
+
+	cause    string // the error of the first failed node
+	fellBack bool   // the first failed node runs with its previous settings
 }
 
 func (s StaleSetting) String() string {
-	return fmt.Sprintf("%s started before the last change of ConfigMap %s, and may run older settings", fault.JoinNames(s.Nodes), s.ConfigMap)
+	if len(s.FailedNodes) == 0 {
+		return fmt.Sprintf("%s started before the last change of ConfigMap %s, and may run older settings", fault.JoinNames(s.Nodes), s.ConfigMap)
+	}
+	text := fmt.Sprintf("%s failed with the last change of ConfigMap %s", fault.JoinNames(s.FailedNodes), s.ConfigMap)
+	if s.fellBack {
+		text += ", and returned to the previous settings"
+	}
+	return strings.TrimSuffix(text+": "+s.cause, ": ")
+}
+
+// Advice returns how to give every node the ConfigMap. It never spreads content with which a node has failed.
+func (s StaleSetting) Advice() remedy.Advice {
+	if len(s.FailedNodes) == 0 {
+		return remedy.New("run: %s", remedy.Roll(s.Nodes...))
+	}
+	return remedy.New("%s, then run: %s", remedy.FixTemplate.WithText("fix or revert ConfigMap %s", s.ConfigMap), remedy.Roll(s.FailedNodes...))
 }
 
 // maxRevisions limits how many pod template revisions StaleSettings reads. Without the limit, a network with a
@@ -52,23 +75,39 @@ const (
 // a new label or a change of genesis.yaml, a node seems stale too. The function leaves such a node out only if
 // rollcall-node confirms that it runs with the current settings.
 func (c Checker) StaleSettings(ctx context.Context) (all []StaleSetting) {
-	nodesByConfigMap, suspects := map[string][]string{}, c.findPossiblyStaleNodes(ctx)
-	isCurrent := concurrent.Map(suspects, parallelNodes, func(candidate possiblyStaleNode) bool { return c.runsCurrentSettings(ctx, candidate) })
+	suspects := c.findPossiblyStaleNodes(ctx)
+	isCurrent := concurrent.Map(suspects, parallelNodes, func(candidate possiblyStaleNode) bool {
+		return candidate.failure == nil && c.runsCurrentSettings(ctx, candidate)
+	})
+	byConfigMap := map[string]StaleSetting{}
 	for i, candidate := range suspects {
-		if !isCurrent[i] {
-			nodesByConfigMap[candidate.configMap.Name] = append(nodesByConfigMap[candidate.configMap.Name], c.NodeStates.Layout.Name(candidate.ordinal))
+		setting, name := byConfigMap[candidate.configMap.Name], c.NodeStates.Layout.Name(candidate.ordinal)
+		setting.ConfigMap = candidate.configMap.Name
+		switch exit := candidate.failure; {
+		case exit != nil:
+			if setting.FailedNodes = append(setting.FailedNodes, name); len(setting.FailedNodes) == 1 {
+				setting.cause = nodelog.CrashCause(exit.Message)
+				setting.fellBack = exit.ExitCode == nodeapi.ExitCodeBadSettings
+			}
+		case !isCurrent[i]:
+			setting.Nodes = append(setting.Nodes, name)
 		}
+		byConfigMap[setting.ConfigMap] = setting
 	}
-	for _, name := range slices.Sorted(maps.Keys(nodesByConfigMap)) {
-		all = append(all, StaleSetting{name, nodesByConfigMap[name]})
+	for _, name := range slices.Sorted(maps.Keys(byConfigMap)) {
+		// A crash points to the ConfigMap only if other nodes work with its earlier content.
+		if setting := byConfigMap[name]; len(setting.Nodes) > 0 || setting.fellBack {
+			all = append(all, setting)
+		}
 	}
 	return all
 }
 
-// possiblyStaleNode is a node that started before the last write to one of its ConfigMaps.
+// possiblyStaleNode is a node that started before the last write to one of its ConfigMaps, or has failed since that write.
 type possiblyStaleNode struct {
 	ordinal   int
 	configMap *corev1.ConfigMap
+	failure   *corev1.ContainerStateTerminated // nil unless it has failed
 }
 
 func (c Checker) findPossiblyStaleNodes(ctx context.Context) (all []possiblyStaleNode) {
@@ -76,8 +115,7 @@ func (c Checker) findPossiblyStaleNodes(ctx context.Context) (all []possiblyStal
 	for _, ordinal := range c.NodeStates.ExpectedNodes() {
 		node := c.NodeStates.ByOrdinal[ordinal]
 		// IsOutdated means that the pod template has changed, so the node needs a restart in any case.
-		if node.Pod == nil || node.IsOutdated ||
-			node.PodRevision == "" || firstStart(node.Pod).IsZero() {
+		if node.Pod == nil || node.IsOutdated || node.PodRevision == "" {
 			continue
 		}
 		if _, known := namesByRevision[node.PodRevision]; !known && len(namesByRevision) < maxRevisions {
@@ -86,14 +124,34 @@ func (c Checker) findPossiblyStaleNodes(ctx context.Context) (all []possiblyStal
 		for _, name := range namesByRevision[node.PodRevision] {
 			key := node.Cluster + "/" + name
 			if _, known := configMaps[key]; !known {
-				configMaps[key] = readConfigMap(ctx, c.Clients.ForCluster(node.Cluster), name)
+				configMaps[key] = readEditedConfigMap(ctx, c.Clients.ForCluster(node.Cluster), node.Pod, name)
 			}
-			if configMap := configMaps[key]; configMap != nil && lastEdit(configMap).After(firstStart(node.Pod)) {
-				all = append(all, possiblyStaleNode{ordinal, configMap})
+			configMap, started := configMaps[key], firstStart(node.Pod)
+			if configMap == nil {
+				continue
+			}
+			if failure := failureSinceEdit(node.Pod, configMap); failure != nil || !started.IsZero() && lastEdit(configMap).After(started) {
+				all = append(all, possiblyStaleNode{ordinal, configMap, failure})
 			}
 		}
 	}
 	return all
+}
+
+// failureSinceEdit returns the exit with which a node has failed after the last edit of a ConfigMap, or nil.
+func failureSinceEdit(pod *corev1.Pod, configMap *corev1.ConfigMap) *corev1.ContainerStateTerminated {
+	exit := workload.LastExit(pod)
+	if exit == nil || exit.FinishedAt.Time.Before(lastEdit(configMap)) {
+		return nil
+	}
+	if exit.ExitCode == nodeapi.ExitCodeBadSettings {
+		if settings, _ := nodepod.SettingsConfigMap(pod.Spec, workload.NodeContainer(pod)); settings != configMap.Name {
+			return nil
+		}
+	} else if workload.IsReady(pod) {
+		return nil
+	}
+	return exit
 }
 
 // runsCurrentSettings reports whether rollcall-node confirms that it runs with the ConfigMap's current settings.
@@ -140,10 +198,10 @@ func (c Checker) configMapsOf(ctx context.Context, ordinal int) []string {
 	return workload.ReferencedNames(&used, workload.KindConfigMap)
 }
 
-// readConfigMap returns nil if the ConfigMap cannot be read.
-func readConfigMap(ctx context.Context, clients *kube.Clients, name string) *corev1.ConfigMap {
+// readEditedConfigMap returns nil if the ConfigMap cannot be read, or has the content with which the nodes were seen to work, as after a rollback.
+func readEditedConfigMap(ctx context.Context, clients *kube.Clients, pod *corev1.Pod, name string) *corev1.ConfigMap {
 	m, err := clients.Kube.CoreV1().ConfigMaps(clients.Namespace).Get(ctx, name, metav1.GetOptions{})
-	if err != nil {
+	if err != nil || slices.Contains(configcopy.Names(pod), name) && configcopy.IsWorking(ctx, clients, m) {
 		return nil
 	}
 	return m

@@ -14,6 +14,7 @@ import (
 	"k8s.io/client-go/rest"
 	clienttesting "k8s.io/client-go/testing"
 
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 )
 
@@ -62,5 +63,39 @@ func TestOnlyAnEditOfTheNodeSettingsNeedsARoll(t *testing.T) {
 			client.PrependProxyReactor("pods", func(clienttesting.Action) (bool, rest.ResponseWrapper, error) { return true, scene.response, nil })
 			require.Equal(t, scene.stale, len(c.StaleSettings(t.Context())) > 0)
 		})
+	}
+}
+
+func TestSettingsWithWhichANodeHasFailedAreNotSpread(t *testing.T) {
+	t.Parallel()
+	const container = "command: [rollcall-node], volumeMounts: [{name: gone, mountPath: /settings}]"
+	for name, scene := range map[string]struct {
+		exitCode, exitedAt int
+		ready              corev1.ConditionStatus
+		message, advice    string
+	}{
+		"it crashes":                {1, 300, corev1.ConditionFalse, "failed with the last change of ConfigMap gone: Error: unknown flag", "fix or revert ConfigMap gone"},
+		"it has fallen back":        {nodeapi.ExitCodeBadSettings, 300, corev1.ConditionTrue, "returned to the previous settings", "fix or revert ConfigMap gone"},
+		"it failed before the edit": {nodeapi.ExitCodeBadSettings, 150, corev1.ConditionTrue, "may run older settings", "run: kubectl rollcall roll"},
+	} {
+		c, client := checkerOf(t, container, container)
+		healthy, failed := c.NodeStates.ByOrdinal[0], c.NodeStates.ByOrdinal[0]
+		running := corev1.ContainerState{Running: &corev1.ContainerStateRunning{StartedAt: metav1.Unix(100, 0)}}
+		healthy.Pod.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: "node", State: running}}
+		failed.Pod = healthy.Pod.DeepCopy()
+		failed.Pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: scene.ready}}
+		failed.Pod.Status.ContainerStatuses[0].LastTerminationState.Terminated = &corev1.ContainerStateTerminated{
+			ExitCode: int32(scene.exitCode), FinishedAt: metav1.Unix(int64(scene.exitedAt), 0), Message: "Error: unknown flag",
+		}
+		c.NodeStates.ByOrdinal = map[int]workload.NodeState{0: healthy, 1: failed}
+		edit := metav1.ManagedFieldsEntry{Manager: "kubectl", Time: new(metav1.Unix(200, 0)), FieldsV1: metav1.NewFieldsV1(`{"f:data":{"f:app.toml":{}}}`)}
+		require.NoError(t, client.Tracker().Add(&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "gone", ManagedFields: []metav1.ManagedFieldsEntry{edit}}}))
+		client.PrependProxyReactor("pods", func(clienttesting.Action) (bool, rest.ResponseWrapper, error) { return true, fakeNodeResponse(""), nil })
+
+		stale := c.StaleSettings(t.Context())
+		require.Len(t, stale, 1, name)
+		require.Contains(t, stale[0].String(), scene.message, name)
+		require.Contains(t, stale[0].Advice().String(), scene.advice, name)
+		require.Equal(t, scene.exitedAt < 200, strings.Contains(stale[0].Advice().String(), c.NodeStates.Layout.Name(0)), "%s: the healthy node is restarted", name)
 	}
 }

@@ -45,7 +45,7 @@ const (
 	ReasonNoCensus  census.Reason = "NoCensus"  // the network could not be observed
 	ReasonOutdated  census.Reason = "Outdated"  // the census is older than MaxAge
 	ReasonNoCommits census.Reason = "NoCommits" // the census has no commit with signatures
-	// ReasonBlockOverdue means that the chain has probably halted, but too recently for the halt to be confirmed.
+	// ReasonBlockOverdue means that the ready pods lack a quorum, and that the next block is late, but not late enough for a halt.
 	ReasonBlockOverdue census.Reason = "BlockOverdue"
 )
 
@@ -90,6 +90,8 @@ type Options struct {
 	RunEnded bool
 	// LacksPodData is true if the census has no information on pods.
 	LacksPodData bool
+	// HasUnknownPods is true if the census lacks some pods without recording that their cluster is unreadable.
+	HasUnknownPods bool
 	// FindingFor, if set, supplies each validator's finding in place of the census. Set it if the census lacks the RPC
 	// status of the chain nodes.
 	FindingFor func(Validator) census.Finding
@@ -103,6 +105,10 @@ func Evaluate(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, desiredC
 	result := Verdict{Height: observed.Height, DesiredCount: desiredCount, Chain: observed.ChainFinding(vnet), ReadyValidators: readyValidators(observed)}
 	result.Power.Total = observed.ConsensusSet.TotalPower()
 	result.ReadyPower = quorum.Power{Total: result.Power.Total, Live: chain.Set{Members: result.ReadyValidators}.TotalPower()}
+	podsKnown := !o.LacksPodData && !o.HasUnknownPods && len(observed.NodeStates.UnreadableNodes()) == 0
+	if result.Chain.State != census.Down && podsKnown && !result.ReadyPower.HasQuorum() && isBlockLaterThan(observed, halt.Suspected) {
+		result.Chain = census.LostQuorumFinding(observed.Height)
+	}
 	result.State, result.Reason = result.chainProgress(observed, o)
 	result.SignersKnown = result.State != Unknown
 	producing := result.State == Healthy
@@ -124,21 +130,22 @@ func (v Verdict) chainProgress(observed *census.Census, options Options) (State,
 	case len(observed.Commits) == 0:
 		return Unknown, ReasonNoCommits
 	case IsBlockOverdue(observed) && !options.LacksPodData && !v.ReadyPower.HasQuorum():
-		// The next block is overdue, and the ready pods lack a quorum, so the chain has probably just halted. The last
-		// commits are from before the pods failed, and do not show who signs now. Both signs are required, because a
-		// wrong clock can make a block seem overdue on a working chain.
+		// The last commits may be from before the pods failed, and do not show who signs now. Both signs are required,
+		// because a wrong clock can make a block seem overdue on a working chain.
 		return Unknown, ReasonBlockOverdue
 	}
 	return Healthy, census.ReasonSigning
 }
 
-// IsBlockOverdue reports whether the next block is late enough to suspect a halt.
-func IsBlockOverdue(observed *census.Census) bool {
-	if observed.Progress != census.ChainProducing || observed.BlockTime.IsZero() {
+// IsBlockOverdue reports whether the next block is so late that the last commits may no longer show who signs.
+func IsBlockOverdue(observed *census.Census) bool { return isBlockLaterThan(observed, halt.Overdue) }
+
+func isBlockLaterThan(observed *census.Census, threshold halt.Threshold) bool {
+	if observed.Progress != census.ChainProducing || observed.BlockTime.IsZero() || len(observed.Commits) == 0 {
 		return false
 	}
 	const reportsPhase = true // selects the threshold for chains that report their consensus phase
-	return observed.TakenAt.Sub(observed.BlockTime) > halt.Suspected.Duration(chain.MedianInterval(observed.Commits), reportsPhase)
+	return observed.TakenAt.Sub(observed.BlockTime) > threshold.Duration(chain.MedianInterval(observed.Commits), reportsPhase)
 }
 
 // health returns the state of a network whose chain produces blocks.

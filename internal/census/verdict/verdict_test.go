@@ -99,7 +99,7 @@ func TestAnOldOrIncompleteObservationIsUnknown(t *testing.T) {
 			return c
 		},
 		verdict.ReasonBlockOverdue: func(c *census.Census) *census.Census {
-			c.BlockTime = noon.Add(-15 * time.Second)
+			c.BlockTime = noon.Add(-5 * time.Second)
 			c.Validators[3].Pod, c.Validators[4].Pod = nil, nil
 			return c
 		},
@@ -111,6 +111,29 @@ func TestAnOldOrIncompleteObservationIsUnknown(t *testing.T) {
 		require.False(t, v.SignersKnown, reason)
 		require.Zero(t, v.Count(verdict.Signing, verdict.NotSigning)+v.TolerableFailures, reason)
 	}
+}
+
+func TestAnOverdueBlockWithoutAReadyQuorumIsAHalt(t *testing.T) {
+	t.Parallel()
+	n, c := fourAnd(fake.Signing).Build(noon)
+	c.BlockTime = noon.Add(-15 * time.Second)
+	c.Validators[3].Pod, c.Validators[4].Pod = nil, nil
+	v := verdict.Evaluate(n, c, 5, verdict.Options{})
+	require.Equal(t, verdict.Halted, v.State)
+	require.Contains(t, v.Failure(), "the ready pods lack a quorum")
+	require.Zero(t, v.Count(verdict.Signing)+v.TolerableFailures)
+
+	require.Equal(t, verdict.Unknown, verdict.Evaluate(n, c, 5, verdict.Options{HasUnknownPods: true}).State, "the unknown pods may be ready")
+}
+
+func TestAJailedValidatorIsNotUnjailedBeforeItsPodIsReady(t *testing.T) {
+	t.Parallel()
+	n, c := fourAnd(fake.Jailed).Build(noon)
+	require.Contains(t, verdict.Evaluate(n, c, 5, verdict.Options{}).Get(4).Finding.FullAdvice().String(), "rollcall unjail validator-4")
+	c.Validators[4].Pod.Status.Conditions = nil
+	advice := verdict.Evaluate(n, c, 5, verdict.Options{}).Get(4).Finding.FullAdvice().String()
+	require.Contains(t, advice, "describe pod validator-4")
+	require.NotContains(t, advice, "rollcall unjail")
 }
 
 func TestALateBlockAloneIsNoFailure(t *testing.T) {

@@ -1,8 +1,8 @@
 // Package halt defines how long a chain must go without a new block to count as halted.
 //
-// There are two thresholds. Code that waits for a block gives up at the shorter threshold, Suspected, and needs only
-// one node's view for that. The ValidatorNetwork's status and the kubectl plugin report a halt only at the longer
-// threshold, Confirmed, after several nodes were queried. A chain is never considered halted while its nodes pause on
+// Code that waits for a block gives up at the threshold Suspected, and needs only one node's view for that. The
+// ValidatorNetwork's status and the kubectl plugin report a halt at that threshold if the ready pods lack a quorum, and
+// otherwise at the longer threshold Confirmed, after several nodes were queried. A chain is never considered halted while its nodes pause on
 // purpose: for timeout_commit, or for a transaction if the chain creates no empty blocks.
 package halt
 
@@ -15,6 +15,8 @@ type Threshold struct {
 }
 
 var (
+	// Overdue is the threshold from which the last commits count only if the ready pods have a quorum.
+	Overdue = Threshold{minDuration: 3 * time.Second, minIntervals: 3}
 	// Suspected is the threshold at which a wait for blocks gives up. It allows for several block intervals, because
 	// each absent proposer delays a block by about one interval.
 	Suspected = Threshold{minDuration: 10 * time.Second, minIntervals: 10}

@@ -280,3 +280,13 @@ func (u *NodeStates) Pods() map[int]*corev1.Pod {
 	}
 	return pods
 }
+
+// OrdinalOf returns the ordinal of the node that has one of the listed pods.
+func (u *NodeStates) OrdinalOf(pod *corev1.Pod) int {
+	for ordinal, state := range u.ByOrdinal {
+		if state.Pod != nil && state.Pod.Name == pod.Name {
+			return ordinal
+		}
+	}
+	return -1
+}

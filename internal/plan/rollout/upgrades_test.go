@@ -9,20 +9,6 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
 
-func TestAnEntryBeforeAStartedUpgradeIsPastOnceRecordsAreDropped(t *testing.T) {
-	t.Parallel()
-	for records, want := range map[int][]v1alpha1.UpgradeSpec{
-		maxUpgradeRecords - 1: {{Name: "earlier"}, {Name: "later"}},
-		maxUpgradeRecords:     {{Name: "later"}},
-	} {
-		n := &v1alpha1.ValidatorNetwork{}
-		n.Spec.Upgrades = []v1alpha1.UpgradeSpec{{Name: "earlier"}, {Name: "started"}, {Name: "later"}}
-		n.Status.Upgrades = make([]v1alpha1.UpgradeStatus, records)
-		n.Status.Upgrades[0].Name = "started"
-		require.Equal(t, want, FutureUpgrades(n), "%d records", records)
-	}
-}
-
 func TestWhichNextPodPredatesAnUpgrade(t *testing.T) {
 	t.Parallel()
 	n := world{pods: "aaa"}.with(upgradedFrom("a")).vnet

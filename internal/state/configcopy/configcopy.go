@@ -98,6 +98,12 @@ func Changed(ctx context.Context, clients *kube.Clients, pod *corev1.Pod) (names
 	return names, nil
 }
 
+// IsWorking reports whether a ConfigMap is known to have the content with which the nodes last worked.
+func IsWorking(ctx context.Context, clients *kube.Clients, configMap *corev1.ConfigMap) bool {
+	working, _ := get(ctx, clients, WorkingName(configMap.Name))
+	return working != nil && haveSameContent(configMap, working)
+}
+
 // Differs reports whether Restore would change one of the ConfigMaps.
 func Differs(ctx context.Context, clients *kube.Clients, names []string) (bool, error) {
 	for _, name := range names {

@@ -68,6 +68,8 @@ const removedLogPrefix = "unable to retrieve container logs for "
 // Printer turns the logs of a run's steps into progress lines.
 type Printer struct {
 	*Progress
+	// Brief leaves out what is the same in every successful run; see brief.go.
+	Brief   bool
 	caller  remedy.Caller
 	results Results // guarded by mu
 	// deferredFailure is the error line of the step that failed in the current attempt. It is printed only if the run
@@ -106,11 +108,15 @@ func (p *Printer) Print(log io.Reader, container string) (failed bool) {
 	lines := bufio.NewScanner(log)
 	lines.Buffer(nil, 1<<20)
 	var planCommands []remedy.Command
+	var inTable bool
 	for lines.Scan() {
 		if text := lines.Text(); !strings.HasPrefix(text, "{") {
-			p.printText(text, planCommands)
+			if inTable = inTable || tableHeading.MatchString(text); !p.Brief || !inTable && !strings.HasPrefix(text, trivialPlacement) {
+				p.printText(text, planCommands)
+			}
 			continue
 		}
+		inTable = false
 		var entry logEntry
 		// A library can log an attribute with the name of a logEntry field, but with another type. Such a type error is
 		// tolerated, because Unmarshal still decodes the other fields.
@@ -169,6 +175,7 @@ func (p *Printer) printEntry(entry logEntry) {
 	switch {
 	case entry.Message == "", entry.Verification != nil: // the step prints its verification as a table too
 	case entry.Step == runStep && entry.Level == "INFO" && p.inReleaseStep.Load(): // this entry repeats the result of the step save-state
+	case p.Brief && p.isRoutine(entry):
 	case entry.WaitingFor != "":
 		elapsed, _ := time.ParseDuration(entry.Elapsed) // 0 if the entry has none
 		p.ShowWait(entry.Step+entry.Message, WaitState{entry.WaitingFor, elapsed}, FormatLine(entry.Step, entry.Message+" ("+entry.WaitingFor+")"))

@@ -43,6 +43,9 @@ spec:
     - jsonPath: .status.conditions[?(@.type=="Ready")].status
       name: Ready
       type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].reason
+      name: Reason
+      type: string
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date
@@ -1374,6 +1377,7 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               jailed:
+                default: 0
                 description: Jailed is the number of validators in the roster that
                   are jailed or tombstoned.
                 format: int32

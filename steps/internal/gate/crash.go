@@ -11,6 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 )
 
 // This file detects a restarted chain node that keeps crashing, so that an operation can fail before its timeout. A
@@ -28,7 +29,7 @@ func (vf *Verifier) CheckCrashLoop(ctx context.Context, pod *corev1.Pod, timeout
 	if time.Since(firstCrash) < timeout || !inCrashLoop(pod) {
 		return nil
 	}
-	if exit := workload.LastExit(pod); exit != nil && (exit.ExitCode == ExitCodeBadSettings || fault.Code(exit.ExitCode) == fault.Transient) {
+	if exit := workload.LastExit(pod); exit != nil && (exit.ExitCode == nodeapi.ExitCodeBadSettings || fault.Code(exit.ExitCode) == fault.Transient) {
 		return nil // Rollcall's wrapper of the chain binary recovers by itself: it restores the previous settings, or retries its peers
 	}
 	cause := workload.ExplainExit(ctx, vf.session.Clients, pod)

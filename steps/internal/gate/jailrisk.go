@@ -32,7 +32,7 @@ func (g *Gate) CheckJailRisk(ctx context.Context, observed *census.Census, valid
 	if observed.IsDownButCovered(validator) {
 		return nil // this chain node is down, and its validator signs through another node
 	}
-	g.expectLastStart(ctx, validator.Pod)
+	g.expectLastStart(ctx, observed, validator.Pod)
 	if validator.IsFollower() { // a non-validator node, such as a sentry
 		return g.checkFollowerJailRisk(ctx, observed, validator, restart)
 	}

@@ -52,10 +52,17 @@ func (g *Gate) RecordRestartDuration(observed *census.Census, validator *census.
 }
 
 // expectLastStart makes the gate expect a restart to take as long as the last start of a pod, unless the user has specified that time.
-func (g *Gate) expectLastStart(ctx context.Context, pod *corev1.Pod) {
+func (g *Gate) expectLastStart(ctx context.Context, observed *census.Census, pod *corev1.Pod) {
 	duration := workload.StartDuration(pod)
 	if g.session.Network.Spec.Safety.RestartSeconds > 0 || duration <= g.RestartTime() {
 		return
+	}
+	// On a halted chain, a node may become ready only with the nodes that start after it.
+	started, ready := workload.StartedAt(pod), workload.ReadyCondition(pod).LastTransitionTime.Time
+	for _, other := range observed.NodeStates.Pods() {
+		if at := workload.StartedAt(other); at.Sub(started) > g.RestartTime() && !at.After(ready) {
+			return
+		}
 	}
 	// rollcall-node fetches the chain in a start without data, and in a resync. A restart does not repeat that.
 	if nodepod.UsesWrapper(workload.NodeContainer(pod)) {
@@ -135,7 +142,7 @@ func FailsToStart(validator *census.Validator, restart *v1alpha1.Transition) boo
 	if validator == nil || validator.Pod == nil || string(validator.Pod.UID) == restart.Pod {
 		return false
 	}
-	if exit := workload.LastExit(validator.Pod); exit != nil && exit.ExitCode == ExitCodeBadSettings {
+	if exit := workload.LastExit(validator.Pod); exit != nil && exit.ExitCode == nodeapi.ExitCodeBadSettings {
 		return false // the pod restarts by itself with its previous settings
 	}
 	diagnosis := workload.Diagnose(validator.Pod)

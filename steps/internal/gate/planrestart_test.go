@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
@@ -32,6 +33,21 @@ func (j jailer) MissableBlocks(context.Context, chain.Identity) (int64, error) {
 	return j.blocks, j.err
 }
 
+// readyAfter returns a pod that became ready so long after the start of its node.
+func readyAfter(duration time.Duration) *corev1.Pod {
+	started := time.Now().Add(-48 * time.Hour)
+	return &corev1.Pod{
+		Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "node"}}},
+		Status: corev1.PodStatus{
+			Phase:      corev1.PodRunning,
+			Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue, LastTransitionTime: metav1.NewTime(started.Add(duration))}},
+			ContainerStatuses: []corev1.ContainerStatus{
+				{Name: "node", State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{StartedAt: metav1.NewTime(started)}}},
+			},
+		},
+	}
+}
+
 func TestNoValidatorIsRestartedIntoJail(t *testing.T) {
 	t.Parallel()
 	const signs, silent = "A", "B"
@@ -42,14 +58,16 @@ func TestNoValidatorIsRestartedIntoJail(t *testing.T) {
 		refused  string
 		deadline int64 // blocks after which a validator that does not sign fails; 0 for never
 	}{
-		"may miss enough":              {adapter: jailer{blocks: 50}, who: signs, deadline: 28},
-		"may miss very many":           {adapter: jailer{blocks: 5000}, who: signs, deadline: 4978},
-		"may miss just enough":         {adapter: jailer{blocks: 15}, who: signs, deadline: 15},
-		"has missed too many of late":  {adapter: jailer{blocks: 9}, who: signs, refused: "a restart could get validator-0 jailed: it may miss only 9 blocks, about 9 s, and a restart takes up to 15s"},
-		"does not sign anyway":         {adapter: jailer{blocks: 9}, who: silent},
-		"was about to sign again":      {adapter: jailer{blocks: 50}, who: silent, pod: &corev1.Pod{}, deadline: 28},
-		"a chain that jails none":      {adapter: struct{ chain.Adapter }{}, who: signs},
-		"a chain that does not report": {adapter: jailer{err: errors.New("not found")}, who: signs},
+		"may miss enough":                   {adapter: jailer{blocks: 50}, who: signs, deadline: 28},
+		"may miss very many":                {adapter: jailer{blocks: 5000}, who: signs, deadline: 4978},
+		"may miss just enough":              {adapter: jailer{blocks: 15}, who: signs, deadline: 15},
+		"has missed too many of late":       {adapter: jailer{blocks: 9}, who: signs, refused: "a restart could get validator-0 jailed: it may miss only 9 blocks, about 9 s, and a restart takes up to 15s"},
+		"has started slowly":                {adapter: jailer{blocks: 50}, who: signs, pod: readyAfter(111 * time.Second), refused: "a restart takes up to 1m51s"},
+		"was unready a day after its start": {adapter: jailer{blocks: 50}, who: signs, pod: readyAfter(24 * time.Hour), deadline: 28},
+		"does not sign anyway":              {adapter: jailer{blocks: 9}, who: silent},
+		"was about to sign again":           {adapter: jailer{blocks: 50}, who: silent, pod: &corev1.Pod{}, deadline: 28},
+		"a chain that jails none":           {adapter: struct{ chain.Adapter }{}, who: signs},
+		"a chain that does not report":      {adapter: jailer{err: errors.New("not found")}, who: signs},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -112,14 +112,20 @@ func (g *Gate) checkAndStop(ctx context.Context, request StopRequest, nodes rost
 	default:
 		err = stopper.replacePods(ctx, stopper.pendingDeletions(nodes), refused)
 	}
-	// If the API server is always this slow, every further attempt would expire too. So the next attempt gets more time.
+	g.deadlineExtension = extensionAfter(g.deadlineExtension, err)
+	return err
+}
+
+// extensionAfter returns how much longer the checks stay valid in the attempt after one that has ended with err. If the API server is
+// always so slow that the checks expire, no pod could restart without the extension.
+func extensionAfter(previous time.Duration, err error) time.Duration {
 	switch {
 	case err == nil:
-		g.deadlineExtension = 0
+		return 0
 	case errors.Is(err, workload.ErrChecksExpired) && !errors.Is(err, errChainResuming):
-		g.deadlineExtension = MaxCheckAge
+		return MaxCheckAge
 	}
-	return err
+	return previous
 }
 
 // nodeStatesFor returns the workloads and pods for a request. Where needed, it first pauses the StatefulSets' rollouts.

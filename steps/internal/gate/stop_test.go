@@ -1,6 +1,7 @@
 package gate
 
 import (
+	"errors"
 	"io/fs"
 	"os"
 	"path"
@@ -14,6 +15,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step/precondition"
@@ -131,4 +133,12 @@ func TestNoPodIsDeletedWithoutARecord(t *testing.T) {
 		require.ErrorContains(t, g.Stop(t.Context(), StopRequest{Purpose: precondition.Reconnect, Deletions: orders}), "no transition")
 		require.Empty(t, f.DeletedPods)
 	})
+}
+
+func TestChecksStayValidForALimitedTime(t *testing.T) {
+	t.Parallel()
+	require.Equal(t, MaxCheckAge, extensionAfter(0, workload.ErrChecksExpired))
+	require.Equal(t, MaxCheckAge, extensionAfter(MaxCheckAge, workload.ErrChecksExpired), "after a second expiry")
+	require.Zero(t, extensionAfter(MaxCheckAge, nil), "after a deletion")
+	require.Zero(t, extensionAfter(0, errors.Join(errChainResuming, workload.ErrChecksExpired)), "the chain has resumed")
 }

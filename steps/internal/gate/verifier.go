@@ -17,6 +17,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -162,10 +163,6 @@ func JailCountdownSuffix(restart *v1alpha1.Transition, height int64) string {
 	return fmt.Sprintf(" (%d blocks remain until the chain jails %s)", restart.JailHeight-height, jailed)
 }
 
-// ExitCodeBadSettings is an exit code of rollcall-node, the wrapper that starts the chain binary. It means that the
-// node has failed after a change of its settings. The container then restarts with the previous settings.
-const ExitCodeBadSettings = 78
-
 // ErrPreviousSettings reports that a node failed with changed settings, and runs with its previous settings again.
 var ErrPreviousSettings = errors.New("runs with the previous ones")
 
@@ -173,7 +170,7 @@ var ErrPreviousSettings = errors.New("runs with the previous ones")
 // its container was restarted with the previous ones.
 func CheckSettingsAccepted(nodeStates *workload.NodeStates, ordinal int) error {
 	exit := workload.LastExit(nodeStates.ByOrdinal[ordinal].Pod)
-	if exit == nil || exit.ExitCode != ExitCodeBadSettings {
+	if exit == nil || exit.ExitCode != nodeapi.ExitCodeBadSettings {
 		return nil
 	}
 	return fault.New(fault.TimedOut, "the node of %s failed with its changed settings, and %w: %s",

@@ -6,6 +6,7 @@ package imagepull
 import (
 	"cmp"
 	"context"
+	"strings"
 	"time"
 
 	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
@@ -64,8 +65,13 @@ func (f *Failure) RestartError(nodeStates *workload.NodeStates) error {
 					workload.Registry(f.Image)),
 				remedy.RunCommandAgain, remedy.Roll().WithParameter(operation.ParamNoRollback, true))
 	}
+	advice := workload.PullFailureAdvice(f.Image)
+	if strings.Contains(f.Cause, "ErrImageNeverPull") {
+		advice = remedy.New("%s, or %s", remedy.FixNode.WithText("load the image onto that Kubernetes node"),
+			remedy.FixTemplate.WithText("change imagePullPolicy in the pod template"))
+	}
 	return fault.New(fault.Refused, "%s is not restarted, because Kubernetes node %s cannot pull image %s", displayName, node, f.Image).
-		Because("%s", f.Cause).WithAdvice("%s; then %s", workload.PullFailureAdvice(f.Image), remedy.RunCommandAgain)
+		Because("%s", f.Cause).WithAdvice("%s; then %s", advice, remedy.RunCommandAgain)
 }
 
 // Pull pulls the images that the restarts need, and then the images that their rollbacks would need. Each of these two

@@ -15,6 +15,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/steptest"
@@ -111,7 +112,7 @@ func TestHowAProofEnds(t *testing.T) {
 		"the caller's rules replace the gate's": {change: halt, options: ProofOptions{Abort: func(context.Context, PollState) error { return nil }}, is: ErrInconclusive, text: "timed out", after: 10 * time.Minute},
 		"it runs with its previous settings": {
 			change: func(f *steptest.Fake) {
-				f.Validators[0].Pod.Status.ContainerStatuses[0].LastTerminationState.Terminated = &corev1.ContainerStateTerminated{ExitCode: gate.ExitCodeBadSettings}
+				f.Validators[0].Pod.Status.ContainerStatuses[0].LastTerminationState.Terminated = &corev1.ContainerStateTerminated{ExitCode: nodeapi.ExitCodeBadSettings}
 			}, is: gate.ErrPreviousSettings, text: "changed settings", before: 10 * time.Second,
 		},
 	} {

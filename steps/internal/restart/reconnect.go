@@ -222,10 +222,10 @@ func (s *redialState) recordCutOff(nodeStates *workload.NodeStates, peers mesh.M
 // findCutOffGroups returns the groups of nodes that are cut off. On a halted chain it returns none while too
 // few nodes respond for a quorum, because no connection would then help.
 func (r *Runner) findCutOffGroups(nodeStates *workload.NodeStates, peers mesh.Mesh, halted bool) []roster.Ordinals {
-	// A node with the binary from before an upgrade has halted. It keeps its connections, but neither votes nor relays votes.
+	// At an upgrade, a node with the previous binary keeps its connections, but neither votes nor relays votes.
 	nodes := roster.Ordinals(slices.Sorted(maps.Keys(peers)))
 	outdated := slices.DeleteFunc(slices.Clone(nodes), func(o int) bool {
-		return rollout.UpgradeThatOutdatesPod(r.session.Network, nodeStates.ByOrdinal[o]) == nil
+		return !halted || rollout.UpgradeThatOutdatesPod(r.session.Network, nodeStates.ByOrdinal[o]) == nil
 	})
 	power, reachable := map[int]int64{}, quorum.Power{}
 	for _, member := range r.session.Network.Status.Roster {

@@ -14,19 +14,21 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/live"
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/census/verdict"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-const (
-	nodesCheck     = "nodes' RPC"
-	consensusCheck = "consensus"
-)
-
-func (e *examination) chainNodeAdvice() remedy.Advice {
-	return remedy.New("check spec.chain.rpc, and read the node's log: %s", e.kubectlCommand("logs POD"))
+// chainNodeAdvice returns the advice for a chain node that does not respond.
+func (e *examination) chainNodeAdvice(ordinal int) remedy.Advice {
+	pod := e.layout.PodName(ordinal)
+	if e.workloads != nil && e.workloads.ByOrdinal[ordinal].Pod != nil {
+		pod = e.workloads.ByOrdinal[ordinal].Pod.Name
+	}
+	return remedy.New("check spec.chain.rpc, and read the node's log: %s", e.kubectlCommandFor(ordinal, "logs %s", pod))
 }
 
 // checkChainNodes checks that the chain nodes respond and are synced, and that the validators sign. It takes a census (the current state of
@@ -47,7 +49,7 @@ func (e *examination) checkChainNodes(ctx context.Context) {
 		e.report(nodesCheck, Unknown, "%v", err)
 		return
 	case err != nil:
-		e.reportWithFix(nodesCheck, Failed, e.chainNodeAdvice(), "%s", step.ErrorAdvice(err))
+		e.reportWithFix(nodesCheck, Failed, e.chainNodeAdvice(e.layout.FirstOrdinal()), "%s", step.ErrorAdvice(err))
 		e.checkChainHalt(ctx, nil, err)
 		return
 	}
@@ -70,12 +72,12 @@ func (e *examination) checkChainNodes(ctx context.Context) {
 			syncedCount++
 		case node.NodeErr != nil:
 			problems = append(problems, e.describeNodeError(collector, node.Ordinal, node.NodeErr))
-			fix = e.chainNodeAdvice()
+			fix = e.chainNodeAdvice(node.Ordinal)
 		case node.Pod == nil:
 			problems = append(problems, e.layout.PodName(node.Ordinal)+" "+reason)
 		default:
 			problems = append(problems, e.layout.PodName(node.Ordinal)+" "+reason)
-			fix = e.chainNodeAdvice()
+			fix = e.chainNodeAdvice(node.Ordinal)
 		}
 	}
 	e.reportProblems(nodesCheck, fmt.Sprintf("%d nodes respond, at height %d", syncedCount, observed.Height), fix, problems)
@@ -100,7 +102,10 @@ func (e *examination) checkEachChainNode(ctx context.Context, collector *census.
 		}
 		problems = append(problems, e.describeNodeError(collector, ordinal, errs[ordinal]))
 	}
-	fix := e.chainNodeAdvice()
+	fix := e.chainNodeAdvice(e.layout.FirstOrdinal())
+	if len(errs) > 0 {
+		fix = e.chainNodeAdvice(slices.Min(slices.Collect(maps.Keys(errs))))
+	}
 	forgetChainAdvice := remedy.New("if the nodes are meant to run a new chain: %s", e.pluginCommand(remedy.ForgetChain()))
 	if len(nodes) == 0 && errors.As(censusErr, new(*chain.WrongChainError)) {
 		fix = forgetChainAdvice
@@ -111,7 +116,7 @@ func (e *examination) checkEachChainNode(ctx context.Context, collector *census.
 	case errors.Is(censusErr, census.ErrReset):
 		e.reportWithFix(consensusCheck, Failed, forgetChainAdvice, "%s", fault.Describe(censusErr).Summary)
 	case errors.Is(censusErr, census.ErrNoConsensusData):
-		e.reportWithFix(consensusCheck, Failed, remedy.New("read the nodes' logs: %s", e.kubectlCommand("logs POD")), "%s", step.ErrorAdvice(censusErr))
+		e.reportWithFix(consensusCheck, Failed, fix, "%s", step.ErrorAdvice(censusErr))
 	default:
 		e.report(consensusCheck, Unknown, "%s", step.ErrorAdvice(censusErr))
 	}
@@ -130,7 +135,7 @@ func (e *examination) describeNodeError(collector *census.Collector, ordinal int
 func Consensus(n *v1alpha1.ValidatorNetwork, observed *census.Census, desired []int) Check {
 	const maxFixes = 3
 	e := &examination{network: n}
-	chainFinding, nodeFindings := observed.ChainFinding(n), observed.Findings(n)
+	chainFinding, nodeFindings := network.EvaluateHealth(n, observed, verdict.Options{}).Chain, observed.Findings(n)
 	var problems []string
 	var fixes []remedy.Advice
 	if chainFinding.State == census.Down {

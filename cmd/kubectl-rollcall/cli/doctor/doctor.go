@@ -8,6 +8,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/members"
+	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
@@ -35,6 +36,8 @@ type Check struct {
 	Result  Result `json:"result"`
 	Message string `json:"message"`
 	Fix     string `json:"fix,omitempty"` // the advice that tells the user what to do
+	// Cause is the name of the failed check that probably explains this failure.
+	Cause string `json:"cause,omitempty"`
 	// Remedies are the commands in Message and Fix, in structured form; nil if there are none.
 	Remedies []remedy.Remedy `json:"remedies,omitempty"`
 
@@ -54,7 +57,7 @@ func Run(ctx context.Context, s *step.Session, contexts members.Contexts, networ
 	s.TolerateUnreadableClusters = true // continue if some of the network's clusters cannot be read
 	e := &examination{session: s, contexts: contexts, serviceAccount: account}
 	e.run(ctx, networkName)
-	return e.checks
+	return rankByCause(e.checks)
 }
 
 // examination is one execution of doctor. It holds the state that the checks share, and their results.
@@ -71,6 +74,7 @@ type examination struct {
 	keyLocations  map[string]string // the location of each consensus key, by its address
 	usesArgo      bool              // the namespace has WorkflowTemplates of Rollcall
 	plannedPods   []plannedPod      // the pods that the templates would create
+	staleSettings []restartcheck.StaleSetting
 	checks        []Check
 	// awaitsGenesis is true until the genesis Job of a new network has generated the keys.
 	awaitsGenesis bool

@@ -20,9 +20,8 @@ import (
 const recentRestartWindow = time.Hour
 
 // checkContainerFailures reports the containers that have exited recently, with the causes for the first few. It also reports the full disks
-// of unready pods. An exit is only a warning here, because checkWorkloads already fails for a pod that is still down.
+// of unready pods.
 func (e *examination) checkContainerFailures(ctx context.Context) {
-	const check = "container restarts"
 	var exitedAndDown, exitedAndRecovered, unready []*corev1.Pod
 	for _, ordinal := range slices.Sorted(maps.Keys(e.workloads.ByOrdinal)) {
 		pod := e.workloads.ByOrdinal[ordinal].Pod
@@ -40,11 +39,15 @@ func (e *examination) checkContainerFailures(ctx context.Context) {
 	pods := slices.Concat(exitedAndDown, exitedAndRecovered)
 	failures := e.readFailures(ctx, pods, workload.ExitFailure)
 	for i, failure := range failures {
-		e.reportWithFix(check, Warning, e.adviceForFailure(pods[i], failure),
+		result := Warning
+		if i < len(exitedAndDown) && slices.Contains(e.desiredOrdinals(), e.workloads.OrdinalOf(pods[i])) {
+			result = Failed
+		}
+		e.reportWithFix(restartsCheck, result, e.adviceForFailure(pods[i], failure),
 			"pod %s (restart count %d), %s", failure.Pod, workload.RestartCount(pods[i]), failure.Text)
 	}
 	if len(pods) > len(failures) {
-		e.reportWithFix(check, Warning, e.kubectlCommand("get pods"), "containers of %d pods in total have exited in the last hour", len(pods))
+		e.reportWithFix(restartsCheck, Warning, e.kubectlCommand("get pods"), "containers of %d pods in total have exited in the last hour", len(pods))
 	}
 	e.checkDisks(ctx, unready)
 }
@@ -68,7 +71,7 @@ func (e *examination) checkReadyPodDisks(ctx context.Context, c *census.Census) 
 func (e *examination) checkDisks(ctx context.Context, pods []*corev1.Pod) {
 	for i, f := range e.readFailures(ctx, pods, workload.RunningFailure) {
 		if f.Text != "" {
-			e.reportWithFix("disk space", Failed, e.adviceForFailure(pods[i], f), "%s", f)
+			e.reportWithFix(diskCheck, Failed, e.adviceForFailure(pods[i], f), "%s", f)
 		}
 	}
 }
@@ -82,14 +85,6 @@ func (e *examination) readFailures(
 	})
 }
 
-func (e *examination) adviceForFailure(p *corev1.Pod, f workload.Failure) remedy.Advice {
-	switch f.Kind {
-	case workload.FailureProbe:
-		return remedy.New("correct or remove the probe in the pod template, then run %s", e.pluginCommand(remedy.Roll()))
-	case workload.FailureMemory:
-		return remedy.New("give the container more memory in the pod template, then run %s", e.pluginCommand(remedy.Roll()))
-	case workload.FailureDisk:
-		return remedy.New("expand the volume or free space on it, then run %s", e.pluginCommand(remedy.Roll("NAME")))
-	}
-	return inCluster(kube.ClusterOf(p), e.kubectlCommand("logs %s -c %s --previous", p.Name, f.Container))
+func (e *examination) adviceForFailure(pod *corev1.Pod, failure workload.Failure) remedy.Advice {
+	return live.RepairAdvice(e.layout.Name(e.workloads.OrdinalOf(pod)), pod, failure, e.staleSettings).MapCommands(e.qualifyCommand)
 }

@@ -9,6 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/fake"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
@@ -30,6 +31,7 @@ func TestARecentRestartOfAReadyPodIsAWarning(t *testing.T) {
 	}
 	x := examination{session: &step.Session{}, workloads: &workload.NodeStates{ByOrdinal: map[int]workload.NodeState{0: restarted("v-0", 2*time.Hour), 1: restarted("v-1", time.Minute), 2: {}}}}
 	x.session.Clients = &kube.Clients{Namespace: "net", Kube: fake.NewClientset()}
+	x.network = &v1alpha1.ValidatorNetwork{ObjectMeta: metav1.ObjectMeta{Namespace: "net"}}
 	x.checkContainerFailures(t.Context())
 	require.Len(t, x.checks, 1)
 	c := x.checks[0].For(remedy.Caller{Context: "test"})

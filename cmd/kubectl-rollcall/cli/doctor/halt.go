@@ -16,7 +16,7 @@ func (e *examination) checkChainHalt(ctx context.Context, observed *census.Censu
 		return
 	}
 	fix := remedy.Join(": ", diagnosis.Remedy, e.pluginCommand(diagnosis.Command))
-	e.reportWithFix("cause of the halt", Failed, fix, "%s: %s", diagnosis.Cause, diagnosis.Message)
+	e.reportWithFix(haltCheck, Failed, fix, "%s: %s", diagnosis.Cause, diagnosis.Message)
 	for _, group := range diagnosis.Groups {
 		e.report("node group", Differs, "%s", diagnosis.DescribeGroup(group))
 	}

@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/component-helpers/auth/rbac/validation"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/adopt"
@@ -17,6 +18,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
+	"github.com/rollcall-dev/rollcall/internal/rbac"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -57,8 +59,25 @@ func (e *examination) checkHazards(ctx context.Context) {
 			return cmp.Compare(a.Name, b.Name)
 		}))
 	}
-	for _, stale := range e.session.RestartChecker(e.workloads).StaleSettings(ctx) {
-		e.reportWithFix("node settings", Warning, e.pluginCommand(remedy.Roll(stale.Nodes...)), "%s", stale)
+	for _, stale := range e.staleSettings {
+		e.reportWithFix("node settings", Warning, stale.Advice().MapCommands(e.qualifyCommand), "%s", stale)
+	}
+	e.checkConfigMapRollback(ctx)
+}
+
+// checkConfigMapRollback reports a Role that does not let a rollback restore the nodes' ConfigMaps.
+func (e *examination) checkConfigMapRollback(ctx context.Context) {
+	needed := rbac.ConfigMapRules(e.workloads.Pods())
+	if len(needed) == 0 {
+		return
+	}
+	role, err := e.session.Clients.Kube.RbacV1().Roles(e.network.Namespace).Get(ctx, rbac.RoleName(e.network.Name), metav1.GetOptions{})
+	if err != nil {
+		return // checkPermissions reports a missing Role
+	}
+	if covers, _ := validation.Covers(role.Rules, needed); !covers {
+		e.reportWithFix("rollback", Warning, e.pluginCommand(remedy.ApplyRBAC()),
+			"a rollback could not restore the nodes' ConfigMaps, because Role %s does not name them", role.Name)
 	}
 }
 

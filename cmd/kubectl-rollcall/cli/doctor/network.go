@@ -71,7 +71,7 @@ func (e *examination) desiredOrdinals() []int {
 
 // checkWorkloads checks that each desired validator has a ready pod. It also stores the workloads for the later checks.
 func (e *examination) checkWorkloads(ctx context.Context) {
-	const check = "validators' pods"
+	const check = podsCheck
 	listed, err := e.session.Workload.List(ctx)
 	if err != nil {
 		e.reportError(check, err, e.kubectlCommand("get statefulsets,pods"))
@@ -113,6 +113,7 @@ func (e *examination) checkWorkloads(ctx context.Context) {
 	if len(problems) > 0 || len(notCreated) == 0 {
 		e.reportProblems(check, fmt.Sprintf("%d pods of %s are ready", len(toCheck), workloadName), fix, problems)
 	}
+	e.staleSettings = e.session.RestartChecker(listed).StaleSettings(ctx)
 	e.checkContainerFailures(ctx)
 }
 

@@ -252,7 +252,7 @@ func (rs *resyncer) syncStatus(observed *census.Census, ordinal int, current wor
 // nil. It ignores the exit codes with which rollcall-node reports a temporary cause.
 func repeatedCrashExit(pod *corev1.Pod) *corev1.ContainerStateTerminated {
 	exit := workload.LastExit(pod)
-	if exit == nil || slices.Contains([]int32{0, int32(fault.Refused), int32(fault.Transient), gate.ExitCodeBadSettings}, exit.ExitCode) {
+	if exit == nil || slices.Contains([]int32{0, int32(fault.Refused), int32(fault.Transient), nodeapi.ExitCodeBadSettings}, exit.ExitCode) {
 		return nil
 	}
 	name := workload.NodeContainer(pod).Name
