@@ -9,10 +9,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// A census is a snapshot of every validator's pod, node, stake and signatures. A full census costs requests for each
-// validator, and needs permissions that a viewer may lack. This file builds a partial census from the blocks and pods
-// that the board has read. Package verdict, which evaluates the network's health, can then treat both kinds of census
-// alike. A finding is the diagnosis of one validator: its state, the reason, and what to do.
+// A full census costs requests for each validator, and needs permissions that a viewer may lack. This file builds a
+// partial census from the blocks and pods that the board has read. Package verdict, which evaluates the network's
+// health, can then treat both kinds of census alike.
 
 // partialCensus returns the partial census. Its staking states come from the ValidatorNetwork's status or from the
 // last full census. It has no status of individual nodes.

@@ -9,8 +9,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/textfile"
 )
 
-// A network can span several Kubernetes clusters. This file reports the clusters that the board cannot read. An ordinal
-// is the index of a chain node in the network.
+// A network can span several Kubernetes clusters. This file reports the clusters that the board cannot read.
 
 // clusterOf returns the name of the cluster that a node runs in. It is empty for a network in a single cluster.
 func (f *Facts) clusterOf(ordinal int) string { return roster.LayoutOf(f.Network).Cluster(ordinal) }

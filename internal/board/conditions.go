@@ -53,7 +53,7 @@ func (f *Facts) describeReadyCondition(ready *metav1.Condition, health verdict.V
 		failure = fmt.Sprintf("the chain is halted at height %d", health.Height)
 	}
 	switch {
-	// A transition is a change of a node, such as a restart, that an operation has begun. Here, no operation is running to finish it.
+	// Here, no operation is running to finish it.
 	case ready.Reason == v1alpha1.ReasonTransitionPending && f.currentRun().Operation == nil:
 		return Condition{"Not ready", asSentence("unfinished: " + network.DescribeTransitions(f.Network))}
 	case failure != "" && (isReady || slices.Contains(outageReasons, ready.Reason)):

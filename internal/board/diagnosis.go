@@ -126,7 +126,6 @@ func (source *DataSource) addCensusFuncs(session *step.Session, newCollector col
 
 // inClusterCollector is the collectorFactory of a process in the cluster.
 func inClusterCollector(session *step.Session, vnet *v1alpha1.ValidatorNetwork) (*census.Collector, error) {
-	// Witnesses are the extra RPC nodes that the user lists in spec.chain.witnesses to confirm the chain's state.
 	witnesses, witnessEndpoints := census.WitnessesOf(vnet)
 	adapter, err := adapters.New(vnet.Spec.Chain, append([]chain.Endpoint{census.Endpoint(vnet, 0)}, witnessEndpoints...),
 		append(census.CrossClusterOptions(session.Clients, vnet), comet.WithThirdPartyNodes(witnessEndpoints...))...)

@@ -32,8 +32,8 @@ type Facts struct {
 	Lock    *lock.HolderState // the lock that admits one operation at a time; nil if it cannot be read
 	LockErr error
 
-	// Pods are the nodes' pods, by ordinal (a node's index in the network). They are read mainly while a validator has a
-	// problem. PodsErr is the error of that read.
+	// Pods are the nodes' pods, by ordinal. They are read mainly while a validator has a problem. PodsErr is the error
+	// of that read.
 	Pods    map[int]*corev1.Pod
 	PodsErr error
 	// NodesInUnreadableClusters are the chain nodes whose Kubernetes clusters could not be read. They are not in Pods,

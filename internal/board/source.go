@@ -32,14 +32,14 @@ type DataSource struct {
 	Network func(context.Context) (*v1alpha1.ValidatorNetwork, error)
 	// Lock returns the state of the lock that admits one operation at a time.
 	Lock func(context.Context, *v1alpha1.ValidatorNetwork) (lock.HolderState, error)
-	// Pods returns the pods by ordinal (a chain node's index in the network). It also returns the ordinals of the nodes
-	// whose Kubernetes clusters cannot be read.
+	// Pods returns the pods by ordinal. It also returns the ordinals of the nodes whose Kubernetes clusters cannot be
+	// read.
 	Pods func(context.Context, *v1alpha1.ValidatorNetwork) (map[int]*corev1.Pod, roster.Ordinals, error)
 	// Zones returns the zones of the pods' Kubernetes nodes. If it is nil, the page does not show how the voting power is spread over
 	// Kubernetes nodes and zones.
 	Zones func(context.Context, map[int]*corev1.Pod) domains.Zones
-	// ChainClient returns a client for the nodes with the given ordinals (indexes in the network). The endpoints of those
-	// nodes come first. If this process cannot query the nodes, unsupported has the reason.
+	// ChainClient returns a client for the nodes with the given ordinals. The endpoints of those nodes come first. If
+	// this process cannot query the nodes, unsupported has the reason.
 	ChainClient func(n *v1alpha1.ValidatorNetwork, ordinals []int) (
 		nodes chain.Observer, endpoints []chain.Endpoint, unsupported string, err error,
 	)

@@ -14,9 +14,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// This file finds chain nodes that have diverged: they have computed a different app hash than the rest of the chain.
-// Nodes are identified by their ordinal, their number in the network. A witness is an extra RPC node that the user
-// lists in spec.chain.witnesses to confirm the chain's state.
+// This file finds chain nodes that have diverged: they have computed a different app hash than the rest of the chain. A
+// witness is an extra RPC node that the user lists in spec.chain.witnesses to confirm the chain's state.
 
 // ReasonDiverged is the health reason of a validator whose node has computed a different app hash than the chain.
 const ReasonDiverged Reason = "Diverged"

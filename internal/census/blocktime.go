@@ -8,8 +8,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 )
 
-// This file converts between numbers of blocks and durations. It uses the block times in a Census, which is the
-// observed state of the pods and the chain at one moment.
+// This file converts between numbers of blocks and durations. It uses the block times in a Census.
 
 // minEstimatedWait is the shortest wait for which an estimate is printed.
 const minEstimatedWait = 15 * time.Second

@@ -124,8 +124,7 @@ type Census struct {
 	Power            quorum.Power
 	Validators       []Validator // by ordinal
 	// AuxiliaryNodes are the chain nodes other than each validator's primary node. A redundant node shares a
-	// validator's remote signer, and has that validator's identity and staking record. A follower is a non-validator
-	// node, such as a sentry.
+	// validator's remote signer, and has that validator's identity and staking record.
 	AuxiliaryNodes []Validator
 	// UnmanagedValidators are the validators in the consensus set that do not belong to this network.
 	UnmanagedValidators []chain.SetMember

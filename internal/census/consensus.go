@@ -13,9 +13,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// This file reads the consensus data of a census (the observed state of the pods and the chain at one moment): the
-// chain's height, validator set and latest commits. A witness is an independent RPC node, listed in
-// spec.chain.witnesses.
+// This file reads the consensus data of a census: the chain's height, validator set and latest commits. A witness is an
+// independent RPC node, listed in spec.chain.witnesses.
 
 // splitForQuery selects the nodes to query first: all nodes that status.roster does not record as signing, and up to
 // maxQueriedSigners of the signing nodes. It returns the other nodes as rest. The roster is the list of validators in

@@ -20,9 +20,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// This file determines why a chain has halted, and what the user should do. Its input is one nodeReport for each
-// chain node, with the node's pod, RPC status and log. A follower is a non-validator node, such as a sentry. A
-// handover is an operation that moves a consensus key to a remote signer or to another network.
+// This file determines why a chain has halted, and what the user should do. Its input is one nodeReport for each chain
+// node, with the node's pod, RPC status and log. A handover is an operation that moves a consensus key to a remote
+// signer or to another network.
 
 // Cause is the likely cause of a halt.
 type Cause string

@@ -18,9 +18,8 @@ import (
 // node whose consensus has failed keeps its connections but relays no votes, so the number of peers does not reveal
 // the problem.
 //
-// A follower is a non-validator node that the network manages, such as a sentry. A survey holds one nodeReport for each
-// managed node, with the node's state and log. A mesh is the graph of peer connections. Nodes are identified by their
-// ordinal, their number in the network.
+// A survey holds one nodeReport for each managed node, with the node's state and log. A mesh is the graph of peer
+// connections.
 
 // maxBlockExecutionTime is how long a node may take to execute a stored block before it counts as failed.
 const maxBlockExecutionTime = 10 * time.Second

@@ -16,8 +16,7 @@ import (
 )
 
 // This file builds the message and the advice for validators that are disconnected from a quorum because their peers
-// have failed. A follower is a non-validator node that the network manages, such as a sentry. An unmanaged peer is
-// any node that the network does not list.
+// have failed. An unmanaged peer is any node that the network does not list.
 
 // explainDisconnection sets the cause, the message and the advice of the diagnosis from the failed peers.
 func (d *Diagnosis) explainDisconnection(vnet *v1alpha1.ValidatorNetwork, surveyed *survey, disconnected disconnection) {

@@ -15,8 +15,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// This file adds advice to the health of a chain node or of the chain. The health comes from a Census, which is the
-// observed state of the pods and the chain at one moment.
+// This file adds advice to the health of a chain node or of the chain. The health comes from a Census.
 
 // Finding is the health of a chain node or of the chain, with advice for the user. The status and doctor commands,
 // the web dashboard and the automatic repair all display findings, so they give the same advice.

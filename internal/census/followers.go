@@ -11,14 +11,14 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// This file evaluates followers: chain nodes that the network manages but that are not validators, such as sentries
-// and RPC nodes. A Census (the observed state of the pods and the chain) stores followers in the type Validator too.
+// This file evaluates followers: chain nodes that the network manages but that are not validators, such as sentries and
+// RPC nodes. A Census stores followers in the type Validator too.
 
 // followerTimeout is the request timeout for a follower. It is short, because a census waits for all responses, and an
 // overloaded follower must not delay it.
 const followerTimeout = 2 * time.Second
 
-// timeoutOf returns the request timeout for the node with the given ordinal (its number in the network).
+// timeoutOf returns the request timeout for the node with the given ordinal.
 func timeoutOf(ordinal int) time.Duration {
 	if roster.IsFollower(ordinal) {
 		return followerTimeout

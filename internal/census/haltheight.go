@@ -12,7 +12,7 @@ import (
 )
 
 // This file verifies that a chain node will really stop at the halt height that an environment variable of its pod
-// sets. Nodes are identified by their ordinal, their number in the network.
+// sets.
 
 // QueryHaltHeights queries the halt height that is in effect on each node. It returns the heights and the errors by
 // ordinal.

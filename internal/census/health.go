@@ -11,8 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// This file evaluates the health of each validator and of the chain from a Census, which is the observed state of the
-// pods and the chain at one moment.
+// This file evaluates the health of each validator and of the chain from a Census.
 
 // State is the summary of a health verdict.
 type State string
@@ -83,7 +82,7 @@ func (c *Census) IsSigning(validator Validator) bool {
 	return validator.SetEntry != nil && !c.IsHalted() && c.CountsAsLive(validator.Identity.Address)
 }
 
-// Health returns the health of a validator, or of a follower (a non-validator node, such as a sentry).
+// Health returns the health of a validator, or of a follower.
 func (c *Census) Health(validator Validator) Verdict {
 	if validator.IsFollower() {
 		return c.followerHealth(validator)
@@ -115,7 +114,6 @@ func (c *Census) validatorHealth(validator Validator) Verdict {
 	case validator.Divergence != "":
 		return Verdict{Down, ReasonDiverged, validator.Divergence}
 	case c.IsNodeStuck(validator):
-		// Witnesses are the extra RPC nodes that the user lists in spec.chain.witnesses to confirm the chain's state.
 		return Verdict{Down, ReasonStuck, "the node is stuck, while witnesses show that the chain continues"}
 	case reason == ReasonPodNotReady && c.isIsolated(&validator):
 		return Verdict{Down, reason, message + ", and its node has no peers" + c.whyIsolated(validator)}

@@ -8,8 +8,8 @@ import (
 )
 
 // This file reports validators whose Secret holds the wrong consensus key, so that their next pod would not sign. A
-// Finding is such a problem together with advice for the user. The data comes from a Census (the observed state of
-// the pods and the chain), or from status.roster, the list of validators in the ValidatorNetwork's status.
+// Finding is such a problem together with advice for the user. The data comes from a Census, or from status.roster, the
+// list of validators in the ValidatorNetwork's status.
 
 // ReasonKeyMismatch means that a validator's Secret does not hold its consensus key. Census.Health never returns it,
 // because the running pod keeps the key that it has loaded, and can still sign. The mismatch is not always a mistake: a

@@ -20,7 +20,7 @@ import (
 )
 
 // This file reads validators' keys from their Secrets, or from status.roster, the list of validators in the
-// ValidatorNetwork's status. A validator is identified by its ordinal, its number in the network.
+// ValidatorNetwork's status.
 
 // SecretName returns the name of a validator's Secret.
 func SecretName(vnet *v1alpha1.ValidatorNetwork, ordinal int) string {
@@ -130,7 +130,6 @@ const KeySourceRoster = "status.roster"
 // It sets Validator.HasSuppliedKey if the Secret now holds that key. The field stays false if the Secret cannot be read.
 func (col *Collector) findSuppliedKeys(ctx context.Context, census *Census) {
 	for _, entry := range col.Network.Status.Roster {
-		// A Transition is the record of an unfinished change of the validator.
 		ordinal, move := int(entry.Ordinal), entry.Transition
 		stalled := move != nil && move.ToCluster != "" && move.Stalled != ""
 		// Read the Secret only if the move is waiting for the private key:

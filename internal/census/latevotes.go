@@ -13,9 +13,8 @@ import (
 // A proposer includes only the votes that it has received in time, so on a fast chain, many commits lack the votes of
 // healthy validators. This file distinguishes such late votes from an outage.
 //
-// A gap is a series of consecutive commits without a validator's vote. From the gaps in the recent commits of a
-// Census (the observed state of the pods and the chain), the file derives each validator's stop threshold: the gap
-// length at which the validator counts as stopped.
+// A gap is a series of consecutive commits without a validator's vote. From the gaps in the recent commits of a Census,
+// the file derives each validator's stop threshold: the gap length at which the validator counts as stopped.
 
 const (
 	// HistoryWindow is the number of commits from which a validator's usual share of missed votes is estimated.
@@ -184,7 +183,6 @@ func (col *Collector) needsHistory(census *Census) bool {
 			workload.StartedAt(validator.Pod).After(census.Commits[0].Time))
 	}
 	for _, entry := range col.Network.Status.Roster {
-		// A Transition is an unfinished change of the validator, such as a restart.
 		starting[entry.Address] = starting[entry.Address] || entry.Transition != nil
 	}
 	unexplainedGaps := 0

@@ -18,9 +18,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// This file queries the RPC status of the chain nodes, and decides whether each node is synced. The results are part
-// of a Census, the observed state of the pods and the chain at one moment. Nodes are identified by their ordinal,
-// their number in the network.
+// This file queries the RPC status of the chain nodes, and decides whether each node is synced. The results are part of
+// a Census.
 
 // passwordVariable is the environment variable that replaces {password} in the nodes' RPC URLs. The password can then
 // come from a Secret, and does not appear in the ValidatorNetwork.
@@ -58,8 +57,7 @@ func (col *Collector) QueryNodeStatus(ctx context.Context, ordinals []int) (map[
 func (col *Collector) queryNodes(ctx context.Context, census *Census, ordinals []int) (responseCount int, err error) {
 	nodes, errs := col.QueryNodeStatus(ctx, ordinals)
 	for _, ordinal := range ordinals {
-		// fault.Config means that the node serves another chain. For a follower (a non-validator node), that is only
-		// recorded in NodeErr.
+		// fault.Config means that the node serves another chain. For a follower, that is only recorded in NodeErr.
 		if fault.HasCode(errs[ordinal], fault.Config) && !roster.IsFollower(ordinal) {
 			return 0, errs[ordinal]
 		}
@@ -83,7 +81,6 @@ func allUnreachableError(census *Census) error {
 	if len(errs) == 0 && len(census.NodeStates.UnreadableNodes()) > 0 {
 		return census.NodeStates.ByOrdinal[census.NodeStates.UnreadableNodes()[0]].ClusterErr
 	}
-	// Witnesses are the extra RPC nodes that the user lists in spec.chain.witnesses to confirm the chain's state.
 	witnessSuffix := ""
 	if len(census.Witnesses) > 0 {
 		witnessSuffix = "; no witness is available: " + fault.JoinClauses(census.WitnessProblems())
@@ -171,8 +168,8 @@ func hasQuorumAlone(set chain.Set, m chain.SetMember) bool {
 	return len(set.Members) == 1 || quorum.Power{Total: set.TotalPower(), Live: m.Power}.HasQuorum()
 }
 
-// SyncedNodes returns the synced nodes other than the excluded nodes, the highest block first. Followers
-// (non-validator nodes, such as sentries) come last, because public traffic may overload them.
+// SyncedNodes returns the synced nodes other than the excluded nodes, the highest block first. Followers come last,
+// because public traffic may overload them.
 func (c *Census) SyncedNodes(excluded ...int) []int {
 	var synced []*Validator
 	nodes := c.AllNodes()

@@ -14,7 +14,7 @@ import (
 )
 
 // This file reads the mesh, the graph of peer connections between the chain nodes. The mesh is an optional part of a
-// Census, the observed state of the pods and the chain at one moment.
+// Census.
 
 // QueryMesh returns the peer connections of the given nodes, which need not be synced. A node that does not respond is
 // left out. If the census was taken a moment ago, its peer lists are reused. The census may be nil.
@@ -54,8 +54,8 @@ func (col *Collector) ReadMesh(ctx context.Context, census *Census) {
 	census.Mesh = col.QueryMesh(ctx, census, responsive)
 }
 
-// ReadMeshForFollowerRestart calls ReadMesh if a follower (a non-validator node, such as a sentry) is among the
-// restarted nodes. Only the connections show whether the chain can continue without a sentry.
+// ReadMeshForFollowerRestart calls ReadMesh if a follower is among the restarted nodes. Only the connections show
+// whether the chain can continue without a sentry.
 func (col *Collector) ReadMeshForFollowerRestart(ctx context.Context, census *Census, restarted roster.Ordinals) {
 	if slices.ContainsFunc(restarted, roster.IsFollower) {
 		col.ReadMesh(ctx, census)

@@ -7,8 +7,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census/domains"
 )
 
-// This file determines where each validator runs: on which Kubernetes node, and in which zone and cluster. It works
-// on a Census, the observed state of the pods and the chain at one moment.
+// This file determines where each validator runs: on which Kubernetes node, and in which zone and cluster. It works on
+// a Census.
 
 // ReadZones stores the zone of each pod's Kubernetes node in the census. If a pod has no zone label, it reads the
 // Node object. It skips the Node objects that it cannot read.

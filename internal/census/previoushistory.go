@@ -19,8 +19,8 @@ import (
 )
 
 // This file finds leftover nodes. When a chain is reset, it starts a new history of blocks under the same chain ID. A
-// leftover node is a node whose data was not deleted, and that still runs the previous history beside the nodes of
-// the new chain. Nodes are identified by their ordinal, their number in the network.
+// leftover node is a node whose data was not deleted, and that still runs the previous history beside the nodes of the
+// new chain.
 
 // blockTimeFunc returns the time of the block that a node has at a height.
 type blockTimeFunc func(ordinal int, height int64) (time.Time, error)

@@ -20,9 +20,7 @@ import (
 )
 
 // This file detects a chain reset: the chain was started again from genesis, or rolled back, and has a different
-// history of blocks. It compares the nodes' blocks with what the ValidatorNetwork's status has recorded. A census is
-// the observed state of the pods and the chain, and a witness is an extra RPC node that the user lists in
-// spec.chain.witnesses to confirm the chain's state.
+// history of blocks. It compares the nodes' blocks with what the ValidatorNetwork's status has recorded.
 
 // ErrReset is wrapped by the error for a chain whose history contradicts the network's status.
 var ErrReset = errors.New("the chain was restarted with the same chain ID, or rolled back")

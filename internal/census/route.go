@@ -64,9 +64,8 @@ func buildPodProxy(
 	return transport
 }
 
-// ordinalLimit returns an upper bound for the validators' pod ordinals. An ordinal is the number that identifies a node
-// in the network. The bound can exceed the validator count, because a StatefulSet's ordinals may start above 0, and the
-// pods of removed (retired) validators may still run.
+// ordinalLimit returns an upper bound for the validators' pod ordinals. The bound can exceed the validator count,
+// because a StatefulSet's ordinals may start above 0, and the pods of removed (retired) validators may still run.
 func ordinalLimit(vnet *v1alpha1.ValidatorNetwork) int {
 	limit := int(vnet.Spec.Safety.MaxValidators) + len(roster.RetiredNames(vnet))
 	for _, entry := range vnet.Status.Roster {

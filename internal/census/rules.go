@@ -13,8 +13,7 @@ import (
 )
 
 // This file lists the reasons why a chain node may not work, each with its detection and its advice. The input is the
-// node's pod, or a Census (the observed state of the pods and the chain). A follower is a non-validator node, such as
-// a sentry.
+// node's pod, or a Census.
 
 // Rule describes one reason why a chain node does not work: how to detect it, and how to fix it.
 type Rule struct {

@@ -23,7 +23,7 @@ import (
 // value is empty for the right key. Otherwise it is the address of the wrong key, or one of the constants below.
 //
 // A handover is an operation that moves a consensus key to a remote signer or to another ValidatorNetwork on the same
-// chain. A census is the observed state of the pods and the chain.
+// chain.
 
 // The values of RosterEntry.KeyMismatch that are not addresses.
 const (

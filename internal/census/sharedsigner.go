@@ -11,8 +11,7 @@ import (
 // node, and the others are called redundant nodes. A signature does not show which node requested it, so this file
 // evaluates each node by its pod, its height and the key that it reports.
 //
-// A Census (the observed state of the pods and the chain) describes every node with the type Validator. That includes
-// redundant nodes, and followers (non-validator nodes, such as sentries).
+// A Census describes every node with the type Validator. That includes redundant nodes, and followers.
 
 // AllNodes returns the validators, their redundant nodes and the followers. Do not sum voting power over the result,
 // because each redundant node repeats its validator's power.

@@ -10,10 +10,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 )
 
-// This file decides from the latest commits whether a validator is signing. The commits are part of a Census, the
-// observed state of the pods and the chain at one moment. On a fast chain, a healthy validator's vote may arrive too
-// late for a commit. For such validators, Census.stopThresholds has the number of missed commits in a row that means
-// a real stop.
+// This file decides from the latest commits whether a validator is signing. The commits are part of a Census. On a fast
+// chain, a healthy validator's vote may arrive too late for a commit. For such validators, Census.stopThresholds has
+// the number of missed commits in a row that means a real stop.
 
 const (
 	// minLiveStreak is how many of the latest commits a validator must have signed to count as live regardless of

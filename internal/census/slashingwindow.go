@@ -9,9 +9,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 )
 
-// This file finds validators that sign, but so few blocks that x/slashing will jail them. It uses the recent commits
-// in a Census, the observed state of the pods and the chain at one moment. A gap is a series of consecutive commits
-// without the validator's vote.
+// This file finds validators that sign, but so few blocks that x/slashing will jail them. It uses the recent commits in
+// a Census. A gap is a series of consecutive commits without the validator's vote.
 
 // slashingWindowTTL is how long a Collector caches the slashing parameters, which only governance changes.
 const slashingWindowTTL = time.Minute

@@ -11,9 +11,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// This file selects the chain nodes from which blocks are read, and reads commits from them. The selection is based
-// on a Census, the observed state of the pods and the chain at one moment. A witness is an independent RPC node,
-// listed in spec.chain.witnesses.
+// This file selects the chain nodes from which blocks are read, and reads commits from them. The selection is based on
+// a Census. A witness is an independent RPC node, listed in spec.chain.witnesses.
 
 // Source is a node at the chain's head, from which blocks and state can be read.
 type Source struct {
@@ -32,10 +31,9 @@ func (col *Collector) source(census *Census, validator *Validator) Source {
 		Endpoint: col.endpoint(validator.Ordinal), Height: validator.Node.Height}
 }
 
-// DataSources returns the synced nodes, except those whose ordinals (numbers in the network) are in excluded. The
-// result has two groups. The validators' nodes come first, because they have no rate limit. The second group has the
-// followers (the network's non-validator nodes) and the witnesses. Within each group, the node with the highest block
-// is first.
+// DataSources returns the synced nodes, except those whose ordinals are in excluded. The result has two groups. The
+// validators' nodes come first, because they have no rate limit. The second group has the followers (the network's
+// non-validator nodes) and the witnesses. Within each group, the node with the highest block is first.
 func (col *Collector) DataSources(census *Census, excluded ...int) (all []Source) {
 	syncedNodes := census.SyncedNodes(excluded...)
 	validatorCount := len(roster.WithoutFollowers(syncedNodes))

@@ -20,9 +20,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/transition"
 )
 
-// This file collects the data from which a chain halt is diagnosed: the pod, RPC status, app hash and log of each
-// chain node. Nodes are identified by their ordinal, their number in the network. A witness is an independent RPC
-// node, listed in spec.chain.witnesses.
+// This file collects the data from which a chain halt is diagnosed: the pod, RPC status, app hash and log of each chain
+// node. A witness is an independent RPC node, listed in spec.chain.witnesses.
 
 // nodeReport is the data on one node from which a halt is diagnosed.
 type nodeReport struct {

@@ -9,7 +9,7 @@ import (
 )
 
 // This file collects the signatures for a trial: the period in which a restarted or new validator must show that it
-// signs. The commits come from a Census, the observed state of the pods and the chain at one moment.
+// signs. The commits come from a Census.
 //
 // On a fast chain, even a healthy validator's votes are sometimes too late for the commit, so the file also determines
 // how many missed commits to tolerate. The validator's votes during the trial never affect that tolerance. If they did,

@@ -21,7 +21,7 @@ import (
 
 // This file queries the witnesses, and cross-checks their blocks with those of the network's own nodes. A witness is an
 // RPC node that is not one of the network's validators, and so shows whether the chain continues without them. The
-// results are part of a Census, the observed state of the pods and the chain at one moment.
+// results are part of a Census.
 
 const (
 	// witnessTimeout bounds the query of one witness, including its retries.

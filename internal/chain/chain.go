@@ -189,9 +189,8 @@ func (PrunedError) Error() string { return ErrPruned.Error() }
 // Is makes errors.Is match ErrPruned.
 func (PrunedError) Is(target error) bool { return target == ErrPruned }
 
-// Origin identifies the run that sends a transaction, and holds that run's callbacks. A run is one execution of an
-// operation, such as a scale-up, and holds a lock so that no other run changes the same validators. Token and Run
-// become public in the transaction's memo.
+// Origin identifies the run that sends a transaction, and holds that run's callbacks. Token and Run become public in
+// the transaction's memo.
 type Origin struct {
 	Token int64  // fencing token of the lock, which distinguishes the lock's successive holders
 	Run   string // run UID

@@ -46,8 +46,8 @@ func (p *Pause) write(w io.Writer) {
 }
 
 // NeededForQuorum returns the given nodes whose restart would pause the chain. A signing validator is such a node if
-// all other validators together have no quorum. A follower (a non-validator node) is such a node if the validators form
-// a quorum only through it; that is detected only if the peer connections were read.
+// all other validators together have no quorum. A follower is such a node if the validators form a quorum only through
+// it; that is detected only if the peer connections were read.
 func NeededForQuorum(observed *census.Census, ordinals roster.Ordinals) (found []census.Validator) {
 	for _, node := range observed.AllNodes() {
 		if ordinals.Has(node.Ordinal) &&

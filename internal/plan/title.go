@@ -20,7 +20,6 @@ func Title(op *v1alpha1.Operation) string { return operation.Get(op.Type).Headli
 // rises with each acquisition of the network's lock. A run outside a cluster has only a token.
 func DescribeRun(op *v1alpha1.Operation) string {
 	if op.Run.Kind == "" && op.Run.Name == "" {
-		// Token is the lock's fencing token, a number that rises with each acquisition.
 		return fmt.Sprintf("token %d", op.Token)
 	}
 	return fmt.Sprintf("%s, token %d", strings.TrimSpace(op.Run.Kind+" "+op.Run.Name), op.Token)

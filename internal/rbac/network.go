@@ -94,7 +94,7 @@ func newGrant(name, namespace string, rules []rbacv1.PolicyRule, accounts []stri
 	return g
 }
 
-// RulesForValidators returns the permissions that operations need for the nodes with the given ordinals (indexes in the network).
+// RulesForValidators returns the permissions that operations need for the nodes with the given ordinals.
 func RulesForValidators(vnet *v1alpha1.ValidatorNetwork, layout roster.Layout, ordinals []int) []rbacv1.PolicyRule {
 	var statefulSets, deployments, pods, secrets, settings []string
 	for _, ordinal := range ordinals {

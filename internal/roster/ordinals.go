@@ -2,8 +2,7 @@ package roster
 
 import "slices"
 
-// Ordinals is a set of chain nodes, stored in ascending order. An ordinal is the number that identifies a chain node
-// within its network.
+// Ordinals is a set of chain nodes, stored in ascending order.
 type Ordinals []int
 
 // Has reports whether the set contains an ordinal.

@@ -17,8 +17,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// This file records a failed step in the ValidatorNetwork's status. It also takes a census, a snapshot of the pods and
-// the chain, so that the status shows the state that the failure has left behind.
+// This file records a failed step in the ValidatorNetwork's status. It also takes a census so that the status shows the
+// state that the failure has left behind.
 
 // RecordEvent records a Kubernetes Event about the network. A failure to record it is only logged.
 func (s *Session) RecordEvent(ctx context.Context, eventType network.EventType, reason, note string) {

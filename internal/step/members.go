@@ -16,8 +16,7 @@ import (
 )
 
 // The members of a network are the validators that should be staked. The planning step of a run records them by name in
-// status.members. This file makes the later steps act on exactly those validators. An ordinal is a validator's index in
-// the network.
+// status.members. This file makes the later steps act on exactly those validators.
 
 // TakeCensus takes a census: a snapshot of the validators' pods and of their state on the chain. As long as
 // status.members is empty, it is not known which validators belong to the network. The census then also includes every

@@ -12,7 +12,7 @@ import (
 )
 
 // This file determines which validators a run acts on. Validators have a fixed order, and a desired count of N selects
-// the first N that are not retired (removed by name). An ordinal is a validator's index in that order.
+// the first N that are not retired (removed by name).
 
 // SelectValidators determines the validators that the network should have after this run, and sets s.Layout and
 // s.DesiredValidators.

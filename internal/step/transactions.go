@@ -22,7 +22,6 @@ import (
 // records stay, so that AwaitTransactions can wait for their results.
 func (s *Session) SendRecordedTransactions(ctx context.Context, kind v1alpha1.TxKind, send func(chain.Origin) error) error {
 	writeSlot := make(chan struct{}, 1) // concurrent writes of the status would conflict
-	// Token is the lock's fencing token, a number that rises with each acquisition.
 	origin := chain.Origin{Token: s.LockHold.Token(), Run: s.Common.RunUID, CheckLock: s.LockHold.Check}
 	origin.RecordTx = func(ctx context.Context, tx chain.InFlightTx) error {
 		writeSlot <- struct{}{}

@@ -12,7 +12,7 @@ import (
 )
 
 // The validators of a network can run in several Kubernetes clusters. This file decides when a step continues although
-// one of those clusters cannot be read. By default the step fails. An ordinal is a chain node's index in the network.
+// one of those clusters cannot be read. By default the step fails.
 
 // toleratesUnreadable reports whether the step is allowed to continue although a chain node's workload cannot be read.
 func (s *Session) toleratesUnreadable(ordinal int) bool {

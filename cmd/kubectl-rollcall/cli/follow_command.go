@@ -12,8 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/runs"
 )
 
-// followCommand returns the command "follow", which prints the progress of a run. A run is the Argo Workflow or the Job that carries out an
-// operation.
+// followCommand returns the command "follow", which prints the progress of a run.
 func (o *globalOptions) followCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "follow [RUN]",

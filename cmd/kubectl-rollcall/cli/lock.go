@@ -112,7 +112,6 @@ func (r lockResult) writeText(w io.Writer) error {
 		if holder.EndedAt != nil {
 			ended = duration.HumanDuration(time.Since(holder.EndedAt.Time)) + " ago"
 		}
-		// Token is the lock's fencing token, a number that rises with each acquisition.
 		fmt.Fprintf(table, "%d\t%s\t%s\t%s\t%s\t%s\t%s\n", holder.Token, holder.User, holder.Operation,
 			strings.TrimSpace(holder.Run.Kind+" "+holder.Run.Name), holder.Ending, ended, holder.By)
 	}

@@ -25,8 +25,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// statusView is the output of the command status. It combines the stored ValidatorNetwork with a census, which is the state of the pods and
-// the chain as observed now. The exported fields are the JSON and YAML output.
+// statusView is the output of the command status. It combines the stored ValidatorNetwork with a census. The exported fields are the JSON
+// and YAML output.
 type statusView struct {
 	Network *v1alpha1.ValidatorNetwork `json:"network"`
 	// Verdict summarizes the network's health. It is the first line of the text output.
@@ -198,7 +198,6 @@ func (view statusView) lockText() string {
 	case view.Lock == nil:
 		return "never acquired, or not readable"
 	case !view.Lock.IsHeld:
-		// Token is the lock's fencing token, a number that rises with each acquisition.
 		return fmt.Sprintf("free (last token %d)", view.Lock.Token)
 	}
 	holder := view.Lock.Holder

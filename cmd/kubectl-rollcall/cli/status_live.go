@@ -11,8 +11,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// This file defines the JSON and YAML output of "kubectl rollcall status" for live data. Live data comes from a census, which is the state of
-// the pods and the chain as observed now, and not from the stored ValidatorNetwork.
+// This file defines the JSON and YAML output of "kubectl rollcall status" for live data. Live data comes from a census and not from the
+// stored ValidatorNetwork.
 
 // verdictSummary is the evaluation of the network's health, in JSON and YAML output.
 type verdictSummary struct {

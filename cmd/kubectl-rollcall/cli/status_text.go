@@ -26,10 +26,9 @@ import (
 )
 
 // This file prints the text output of "kubectl rollcall status". The write...Rows functions each add labeled lines to the summary at the top,
-// through the callback row. Tables of the validators, the followers (non-validator nodes) and the failure domains follow.
+// through the callback row. Tables of the validators, the followers and the failure domains follow.
 
-// liveNetwork returns the ValidatorNetwork with its status updated from the census, which is the state of the pods and the chain as observed
-// now. Without a census, it returns the stored object.
+// liveNetwork returns the ValidatorNetwork with its status updated from the census. Without a census, it returns the stored object.
 func (view statusView) liveNetwork() *v1alpha1.ValidatorNetwork {
 	if view.census == nil {
 		return view.Network
@@ -121,7 +120,6 @@ func (view statusView) describeStatusAge() string {
 func (view statusView) writeValidatorRows(w io.Writer, n *v1alpha1.ValidatorNetwork, row func(label, text string)) {
 	status, countInputs := n.Status, network.CountInputs{RunningValidators: n.Status.Validators}
 	if view.Lock != nil {
-		// Token is the lock's fencing token, a number that rises with each acquisition.
 		countInputs.LockToken = view.Lock.Token
 	}
 	desired := network.ResolveDesiredCount(n, countInputs)

@@ -9,10 +9,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 )
 
-// This file finds chain nodes that are connected to their peers, but relay no votes. CometBFT relays only the votes
-// of the height that it is working on. A node that is syncing, or whose consensus has failed, therefore does not link
-// its peers to each other. A Mesh is the graph of peer connections, with the nodes indexed by ordinal (their number
-// in the network).
+// This file finds chain nodes that are connected to their peers, but relay no votes. CometBFT relays only the votes of
+// the height that it is working on. A node that is syncing, or whose consensus has failed, therefore does not link its
+// peers to each other. A Mesh is the graph of peer connections, with the nodes indexed by ordinal.
 
 // A node lags if a peer is ahead of it by more than both limits. The limits allow for the fact that the nodes report
 // their heights at different moments.

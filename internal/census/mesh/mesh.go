@@ -20,8 +20,7 @@ type Node struct {
 	willSync bool
 }
 
-// Mesh is the graph of peer connections. It has the nodes by ordinal (their number in the network), without those
-// that did not respond.
+// Mesh is the graph of peer connections. It has the nodes by ordinal, without those that did not respond.
 type Mesh map[int]Node
 
 // Group is a set of nodes that reach each other, directly or through other nodes.

@@ -19,8 +19,7 @@ import (
 )
 
 // This file reads and caches the Kubernetes objects that the checks before a pod restart need: revisions of the pod
-// template, and the ConfigMaps, Secrets and other objects that a pod references. A chain node is identified by its
-// ordinal, its number in the network.
+// template, and the ConfigMaps, Secrets and other objects that a pod references.
 
 // objectTTL is how long a referenced object is cached. A short time is enough, because an operation checks its nodes
 // one after another, and their pods mostly reference the same objects.

@@ -16,8 +16,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// This file checks that a validator's next pod mounts the Secret with its consensus key. rollcall-node is Rollcall's
-// optional wrapper that starts the chain binary. A validator is identified by its ordinal, its number in the network.
+// This file checks that a validator's next pod mounts the Secret with its consensus key.
 
 // CheckFirstPodKeyMount checks the key mount for a validator that a scale-up is about to start for the first time.
 func (c Checker) CheckFirstPodKeyMount(ctx context.Context, ordinal int) (Result, error) {

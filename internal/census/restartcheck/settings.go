@@ -25,8 +25,6 @@ import (
 )
 
 // This file finds chain nodes that run with outdated settings, because a ConfigMap was edited after they started.
-// rollcall-node is Rollcall's optional wrapper that starts the chain binary. A node is identified by its ordinal, its
-// number in the network.
 
 // StaleSetting is a ConfigMap that was changed after some nodes had started with it.
 type StaleSetting struct {

@@ -17,8 +17,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 )
 
-// This file determines from a pod spec where a chain node keeps its data directory, and whether that directory
-// outlives the pod. rollcall-node is Rollcall's optional wrapper that starts the chain binary.
+// This file determines from a pod spec where a chain node keeps its data directory, and whether that directory outlives
+// the pod.
 
 // persistence is what a pod's spec shows about whether the node's data directory outlives the pod.
 type persistence int

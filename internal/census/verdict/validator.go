@@ -11,8 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// This file classifies each validator of a network by comparing its desired state with a census, the observed state
-// of the pods and the chain at one moment. A validator is identified by its ordinal, its number in the network.
+// This file classifies each validator of a network by comparing its desired state with a census.
 
 // SigningState classifies a validator by comparing its actual state with its desired state.
 type SigningState string

@@ -24,7 +24,7 @@ const (
 	urlUpgradeProposal = "/cosmos.upgrade.v1beta1.SoftwareUpgradeProposal"
 
 	// runMetadataPrefix starts the metadata of Rollcall's proposals. The prefix is followed by the UID of the run that
-	// submitted the proposal. A run is one execution of a Rollcall operation, such as an upgrade.
+	// submitted the proposal.
 	runMetadataPrefix = "rollcall run="
 	// maxRecentProposals is how many of the newest proposals are searched. A search of all proposals would be too slow:
 	// x/gov decodes each proposal to filter by status, and the node's consensus is blocked while the query runs.

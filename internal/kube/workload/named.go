@@ -179,7 +179,6 @@ func (w *namedWorkloads) create(ctx context.Context, set *appsv1.StatefulSet, au
 			set.Name, w.copySource, image).
 			WithAdvice("%s", remedy.RunCommandAgain)
 	}
-	// Token is the lock's fencing token, a number that rises with each acquisition.
 	set.Annotations = map[string]string{TokenAnnotation: strconv.FormatInt(auth.Token, 10), LastReplicasAnnotation: "1", NetworkAnnotation: auth.Network}
 	if err := auth.CheckLock(ctx); err != nil {
 		return err

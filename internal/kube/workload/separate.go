@@ -18,8 +18,7 @@ import (
 // This file lists the chain nodes that do not run in the StatefulSet shared by all validators. Such a node has a
 // StatefulSet of its own, shares a StatefulSet with some other nodes, or runs in another kind of workload.
 //
-// A follower is a non-validator node, such as a sentry. If several nodes share a validator's remote signer, all but the
-// first are called its additional nodes.
+// If several nodes share a validator's remote signer, all but the first are called its additional nodes.
 
 // addSeparate adds the states of the nodes with the given ordinals. sets are the namespace's StatefulSets by name.
 // selected collects the pods of the nodes that have no StatefulSet.

@@ -27,8 +27,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// Workloads manages the Kubernetes workloads that run one network's nodes. A node is identified by its ordinal, which
-// is its index in the network.
+// Workloads manages the Kubernetes workloads that run one network's nodes.
 type Workloads interface {
 	// Layout returns the mapping between ordinals, validator names and workloads.
 	Layout(ctx context.Context) (roster.Layout, error)

@@ -26,7 +26,6 @@ import (
 // and the policy.
 func (f *finder) determineTarget() {
 	running := f.observed.CurrentValidatorCount()
-	// Token is the lock's fencing token, a number that rises with each acquisition.
 	countInputs := network.CountInputs{RunningValidators: int32(running), LockToken: f.options.Token}
 	desired := int(network.TargetCount(f.vnet, countInputs))
 	f.TargetCount = desired

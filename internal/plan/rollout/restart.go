@@ -138,8 +138,8 @@ func (f *Planner) HasFailedTemplate(nodes ...int) bool {
 // RevisionsOfSameChange returns the revisions to record as failed if a node fails with the given revision.
 //
 // They include the pending templates of the other StatefulSets, which usually have the same edit. They do not include a
-// newer template in the node's own StatefulSet, which is a different edit. The failure of a follower (a non-validator
-// node) never marks a validator's template.
+// newer template in the node's own StatefulSet, which is a different edit. The failure of a follower never marks a
+// validator's template.
 func (f *Planner) RevisionsOfSameChange(node int, revision string) []string {
 	revisions := []string{revision}
 	for _, ordinal := range f.states.ExpectedNodes() {

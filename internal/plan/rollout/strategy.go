@@ -14,8 +14,8 @@ import (
 // pod is recreated from the pod template. Setting OnDelete for that purpose is called pinning the template.
 
 // UpdatesToPause returns the updates that pause the StatefulSets' rollouts with a partition, so that an edit of a pod
-// template restarts no pod. It covers the validators in status.roster, the validators in desired, and the followers
-// (non-validator nodes). The updates also remove any OnDelete strategy that Rollcall has set and no longer needs.
+// template restarts no pod. It covers the validators in status.roster, the validators in desired, and the followers.
+// The updates also remove any OnDelete strategy that Rollcall has set and no longer needs.
 func (f *Planner) UpdatesToPause(desired roster.Ordinals) (updates []workload.Update) {
 	for _, ordinal := range f.states.ExpectedNodes() {
 		state := f.states.ByOrdinal[ordinal]

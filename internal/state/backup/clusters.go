@@ -19,7 +19,7 @@ import (
 
 // This file handles the backup of a network whose validators run in several Kubernetes clusters (its member clusters).
 // A validator might have moved to another cluster since the backup. Restoring its key to the old cluster would make it
-// sign twice. An ordinal is a validator's index in the network.
+// sign twice.
 
 // secretID returns the name under which a backup stores a validator's Secret: CLUSTER/NAME if the network assigns its
 // validators to clusters, and NAME otherwise.

@@ -45,7 +45,6 @@ func Create(ctx context.Context, clients *kube.Clients, store *network.Store, ne
 	if err != nil {
 		return nil, gaps, err
 	}
-	// Token is the lock's fencing token, a number that rises with each acquisition.
 	if info.Token > 0 {
 		document.Lock = &Lock{Token: info.Token, Previous: info.Previous}
 	}

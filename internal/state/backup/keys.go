@@ -23,8 +23,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// This file encrypts the validators' Secrets for a backup, and restores them. An ordinal is a validator's index in the
-// network.
+// This file encrypts the validators' Secrets for a backup, and restores them.
 
 // secretData holds the data of Secrets, by secretID.
 type secretData map[string]map[string][]byte

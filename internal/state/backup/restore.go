@@ -17,7 +17,7 @@ import (
 )
 
 // This file merges a backup into the live ValidatorNetwork. The roster is status.roster, the list of validators with
-// their observed state. An ordinal is a validator's index in the network.
+// their observed state.
 
 // The CRD's limits on the length of lists in the ValidatorNetwork.
 const (
@@ -65,7 +65,6 @@ func (d *Document) RestoredNetwork(existing *v1alpha1.ValidatorNetwork) (*v1alph
 		return nil, err
 	}
 	restored.ObjectMeta = *existing.ObjectMeta.DeepCopy()
-	// Token is the lock's fencing token, a number that rises with each acquisition.
 	restored.Spec.Token = existing.Spec.Token
 	// spec.wanted and spec.validators both hold the desired number of validators. A user's manifest might manage these
 	// fields, so they keep their live values unless the backup has a different number.

@@ -62,7 +62,6 @@ func (l *Lock) requirementsFor(ctx context.Context, readings []lockReading) (req
 			clustersWithThisList++
 		case len(spec.Members) > 0:
 			required.previousLists = append(required.previousLists, spec.Members)
-		// Token is the lock's fencing token, a number that rises with each acquisition.
 		case spec.Token > 0: // the cluster had a single-cluster lock
 			required.previousLists = append(required.previousLists, []string{reading.cluster.name})
 		}

@@ -36,7 +36,6 @@ func (l *Lock) AwaitExpiry(ctx context.Context) (expired bool, err error) {
 		case fault.HasCode(err, fault.Transient) && l.clock.Since(lastResponseAt) < initial.Info.TTL:
 		case err != nil:
 			return false, err
-		// Token is the lock's fencing token, a number that rises with each acquisition.
 		case !latest.IsBusy() || info.Token != initial.Info.Token || !info.RenewedAt.Equal(initial.Info.RenewedAt):
 			return false, nil
 		case info.UnrenewedFor >= info.TTL:

@@ -280,7 +280,6 @@ func endHold(object *v1alpha1.DeploymentLock, ending, endedBy string, at time.Ti
 	}
 	now := metav1.NewMicroTime(at)
 	previous := v1alpha1.PreviousHolder{
-		// Token is the lock's fencing token, a number that rises with each acquisition.
 		Holder: *object.Spec.Holder, Token: object.Spec.Token, AcquiredAt: object.Spec.AcquiredAt,
 		EndedAt: &now, Ending: ending, By: fault.TruncateMiddle(endedBy, maxEndedByLength),
 	}

@@ -18,9 +18,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// This file writes a census, the observed state of the pods and the chain, to the status. status.roster has one entry
-// for each validator, identified by its ordinal (its index in the network). A transition is the status record of a pod
-// restart in progress.
+// This file writes a census to the status. status.roster has one entry for each validator, identified by its ordinal.
 
 // RecordCensus writes a census to the status: status.roster, the counters and the Ready condition.
 func RecordCensus(n *v1alpha1.ValidatorNetwork, observed *census.Census) {

@@ -9,9 +9,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// This file maintains status.followers. A follower is a full node that signs for no validator, such as a sentry. A
-// transition is the status record of a pod restart in progress. An ordinal is the number that identifies a chain node
-// within the network.
+// This file maintains status.followers. A follower is a full node that signs for no validator, such as a sentry.
 
 // FollowerStatusOf returns the status of a follower; nil if it has none.
 func FollowerStatusOf(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.FollowerStatus {
@@ -32,8 +30,7 @@ func syncFollowerEntries(n *v1alpha1.ValidatorNetwork) {
 	n.Status.Followers = entries
 }
 
-// recordFollowers records from a census (the observed state of the pods and the chain) whether each follower keeps up
-// with the chain.
+// recordFollowers records from a census whether each follower keeps up with the chain.
 func recordFollowers(n *v1alpha1.ValidatorNetwork, observed *census.Census) {
 	syncFollowerEntries(n)
 	for _, follower := range observed.Followers() {

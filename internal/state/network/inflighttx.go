@@ -13,7 +13,7 @@ import (
 
 // This file maintains each validator's transaction in flight: a transaction that was sent, but has not been seen in a
 // block yet. It is stored in the validator's entry of status.roster, so that a later run waits for its result and does
-// not send it twice. An ordinal is a validator's index in the network.
+// not send it twice.
 
 // ForgetTxAnnotation is set by a user on a ValidatorNetwork, to make operations stop waiting for a transaction in
 // flight. Its value is the transaction's hash.

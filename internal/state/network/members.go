@@ -11,8 +11,7 @@ import (
 )
 
 // This file records which validators the network should have. The members are the validators that should be staked. A
-// retired validator was removed by name, and stays out whatever the desired count is. An ordinal is a validator's index
-// in the network, and status.roster lists the validators with their observed state.
+// retired validator was removed by name, and stays out whatever the desired count is.
 
 // Membership lists by name the validators that should be staked (the members), and those that are retired.
 type Membership struct {

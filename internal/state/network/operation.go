@@ -272,9 +272,8 @@ func setCondition(n *v1alpha1.ValidatorNetwork, conditionType string, isTrue boo
 	})
 }
 
-// validatorOf returns the ordinal of the validator that a chain node signs for. An ordinal is an index in the network.
-// The result differs from the argument only for a redundant node: an additional chain node that shares a validator's
-// remote signer.
+// validatorOf returns the ordinal of the validator that a chain node signs for. The result differs from the argument
+// only for a redundant node: an additional chain node that shares a validator's remote signer.
 func validatorOf(n *v1alpha1.ValidatorNetwork, ordinal int) int {
 	if roster.IsAuxiliary(ordinal) {
 		return roster.LayoutOf(n).ValidatorOf(ordinal)

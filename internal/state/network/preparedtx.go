@@ -16,7 +16,6 @@ import (
 
 // This file supports offline signing. If the operator key is not in the cluster, a run prepares an unsigned
 // transaction, and stores it in the validator's entry of status.roster. A user signs it and submits it in a later run.
-// An ordinal is a validator's index in the network.
 
 // PreparedTxOf returns the last transaction that was prepared for a validator to sign offline; nil if there is
 // none.

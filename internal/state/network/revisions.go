@@ -18,8 +18,6 @@ import (
 // status.provenRevisions has the revision with which each chain node last worked. status.supersededRevisions has the
 // revisions that must not run again, because a newer revision might have migrated the database to a format that they
 // cannot open.
-//
-// A transition is the status record of a pod restart in progress. An ordinal is a chain node's index in the network.
 
 // maxRevisions is the CRD's limit for each list of revisions.
 const maxRevisions = 32

@@ -67,8 +67,8 @@ func MarkRevisionProven(n *v1alpha1.ValidatorNetwork, revision string) {
 	}
 }
 
-// MarkRevisionProvenOnFollower records that a follower (a non-validator node) works with a new revision. If the same
-// change has also produced revisions for validators, those stay unproven.
+// MarkRevisionProvenOnFollower records that a follower works with a new revision. If the same change has also produced
+// revisions for validators, those stay unproven.
 func MarkRevisionProvenOnFollower(n *v1alpha1.ValidatorNetwork, revision string) {
 	editRollouts(n, []string{revision}, func(r *v1alpha1.Rollout) { r.State = v1alpha1.RolloutProven })
 	MarkRevisionProven(n, revision)

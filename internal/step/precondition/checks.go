@@ -16,10 +16,9 @@ import (
 
 // This file lists the checks that precede the stop or start of a chain node's pod. Each check has waivers: the purposes
 // of a stop or start that skip it, each with the reason why that is safe. The reasons are documentation for the reader.
-// A transition is the status record of a pod restart in progress, and a census is a snapshot of the pods and the chain.
-// The roster is status.roster, the recorded state of each validator. A follower is a non-validator node. A spare node
-// is a node that runs without a stake. When a key moves, the source is the node that gives it up. To fence the source
-// is to prevent it from starting with that key again.
+// The roster is status.roster, the recorded state of each validator. A spare node is a node that runs without a stake.
+// When a key moves, the source is the node that gives it up. To fence the source is to prevent it from starting with
+// that key again.
 
 // Reasons that several waivers share.
 const (
@@ -108,7 +107,7 @@ func requireRecordedTransition(_ context.Context, subject Subject) error {
 		subject.Session.Layout.PodName(subject.Ordinal))
 }
 
-// checkFollowerIdentity returns an error if a follower (a non-validator node) has a stake, or is on another chain.
+// checkFollowerIdentity returns an error if a follower has a stake, or is on another chain.
 func checkFollowerIdentity(_ context.Context, subject Subject) error {
 	return plan.RequireValidFollower(subject.Session.Network, subject.Plan.Census, *subject.Plan.Census.Get(subject.Ordinal))
 }

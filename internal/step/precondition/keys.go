@@ -17,8 +17,7 @@ import (
 )
 
 // This file checks, before a validator's pod is replaced, that its Secret still has the consensus key that the chain
-// expects. A census is a snapshot of the pods and the chain, and status.roster is the recorded state of each validator.
-// An ordinal is a validator's index in the network.
+// expects.
 
 // CheckAndRecordKey checks the key that a validator's next pod would load from its Secret, and stores the key's address
 // in the argument restart, which is the status record of the pod restart. It returns an error if a staked validator's

@@ -13,8 +13,7 @@ import (
 )
 
 // A chain upgrade replaces every validator's pod, and each new pod loads the key in its Secret. This file checks
-// beforehand that the Secret still has the key that the validator signs with. An ordinal is a validator's index in the
-// network.
+// beforehand that the Secret still has the key that the validator signs with.
 
 // CheckKeyForUpgrade returns an error if a bonded validator's Secret is missing or damaged, or has been prepared for a
 // key rotation or a move to another signer. It skips a validator whose pod is already being restarted.

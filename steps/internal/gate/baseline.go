@@ -19,9 +19,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/transition"
 )
 
-// This file checks that a restarted chain node has the same data, block history and image as before its restart. A
-// census is the observed state of the pods and the chain at one moment. A node is identified by its ordinal, its
-// number in the network.
+// This file checks that a restarted chain node has the same data, block history and image as before its restart.
 
 // Baselines records the state of each node before its restart (its baseline), and compares the new pod with it. The
 // baseline is stored in the node's transition, which is the entry for an unfinished restart in the

@@ -20,9 +20,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/transition"
 )
 
-// This file deletes the pods of chain nodes, or scales their workloads to zero, after the last safety checks. A
-// transition is the record of an unfinished restart in the ValidatorNetwork's status. A node is identified by its
-// ordinal, its number in the network.
+// This file deletes the pods of chain nodes, or scales their workloads to zero, after the last safety checks.
 
 // PodDeletion requests the deletion of one pod, and specifies the StatefulSet revision of the replacement pod.
 type PodDeletion struct {

@@ -18,12 +18,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/transition"
 )
 
-// This file restarts a single chain node first if it is unknown whether chain data survives a restart. A missing
-// volume then costs the data of only one node. Baselines holds each node's state from before its restart. A
-// transition is the record of an unfinished restart in the ValidatorNetwork's status.
+// This file restarts a single chain node first if it is unknown whether chain data survives a restart. A missing volume
+// then costs the data of only one node. Baselines holds each node's state from before its restart.
 
-// firstToRestart returns the ordinal (the number in the network) of the node whose restart tests whether the data
-// survives.
+// firstToRestart returns the ordinal of the node whose restart tests whether the data survives.
 //
 // If the user repeats an upgrade or a recovery, the function chooses the node that the earlier attempt has restarted,
 // so that no second node is put at risk. That does not apply if the user has accepted the loss of that node's data.

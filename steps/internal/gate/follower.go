@@ -13,9 +13,7 @@ import (
 )
 
 // This file handles the restart of a follower: a sentry, RPC node or seed, which does not sign. A follower's dependents
-// are the validators that reach the chain only through that follower. They miss blocks while it is down. A transition
-// is the record of the restart in the ValidatorNetwork's status, and a census is the observed state of the pods and the
-// chain.
+// are the validators that reach the chain only through that follower. They miss blocks while it is down.
 
 // checkFollowerJailRisk returns an error if a follower's restart could get one of its dependents jailed. It stores
 // the dependents in the transition, with the earliest height at which any of them would be jailed.

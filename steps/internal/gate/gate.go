@@ -46,7 +46,7 @@ type Gate struct {
 	ResumesEarlierRun bool
 	// LongestBlockGap is the longest time between two blocks that the gate has seen.
 	LongestBlockGap time.Duration
-	// LastCensus is the latest census (the observed state of the pods and the chain); nil until TakeCensus is called.
+	// LastCensus is the latest census; nil until TakeCensus is called.
 	LastCensus *census.Census
 	// Baselines compares restarted nodes with their state before the restart.
 	Baselines *Baselines

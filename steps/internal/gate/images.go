@@ -17,8 +17,7 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/imagepull"
 )
 
-// This file prevents the stop of a working chain node if its replacement pod could not pull its images. A census is
-// the observed state of the pods and the chain. A node is identified by its ordinal, its number in the network.
+// This file prevents the stop of a working chain node if its replacement pod could not pull its images.
 
 // pullTimeout bounds the pull of an image with the policy Always, which is usually cached.
 const pullTimeout = 2 * time.Minute

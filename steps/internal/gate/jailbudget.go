@@ -13,7 +13,6 @@ import (
 )
 
 // This file reads a validator's jail budget: the number of further blocks that it can miss before x/slashing jails it.
-// A census is the observed state of the pods and the chain at one moment.
 
 // JailBudget returns how many more blocks a validator can miss before it is jailed. Use it before an action that stops
 // the validator from signing.

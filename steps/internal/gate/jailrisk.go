@@ -20,8 +20,7 @@ import (
 )
 
 // This file checks that a restart will not get a validator jailed for downtime. The jail budget is the number of
-// further blocks that a validator can miss. A transition is the record of a restart in the ValidatorNetwork's status,
-// and a census is the observed state of the pods and the chain.
+// further blocks that a validator can miss.
 
 // CheckJailRisk sets the transition's JailHeight, the height at which the chain would jail the restarted validator.
 // It returns an error for a signing validator that cannot afford to miss the blocks of a restart.

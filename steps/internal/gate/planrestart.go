@@ -21,8 +21,8 @@ import (
 )
 
 // This file plans the restart of a chain node, and checks the plan before anything is changed. The plan is a
-// transition: the record of an unfinished restart in the ValidatorNetwork's status. A census is the observed state of
-// the pods and the chain. Package precondition has the safety checks.
+// transition: the record of an unfinished restart in the ValidatorNetwork's status. Package precondition has the safety
+// checks.
 
 // NewTransition returns a transition that replaces a node's pod and keeps its StatefulSet revision.
 func NewTransition(kind v1alpha1.TransitionKind, height int64, node workload.NodeState) *v1alpha1.Transition {

@@ -18,9 +18,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/transition"
 )
 
-// This file checks that the chain keeps its quorum without the nodes that are about to stop. A census is the observed
-// state of the pods and the chain at one moment. A transition is the record of an unfinished restart in the
-// ValidatorNetwork's status. A follower is a non-validator node, such as a sentry.
+// This file checks that the chain keeps its quorum without the nodes that are about to stop.
 
 // MaxCheckAge is how long the safety checks for a pod's deletion stay valid.
 const MaxCheckAge = 15 * time.Second

@@ -18,7 +18,7 @@ import (
 )
 
 // This file stops and starts chain nodes by changing the replicas of their workloads. Package precondition has the
-// safety checks for each stop and start. A node is identified by its ordinal, its number in the network.
+// safety checks for each stop and start.
 
 func checkNodePreconditions(ctx context.Context, session *step.Session, purpose precondition.Purpose, action precondition.Action, ordinal int) error {
 	return precondition.CheckAll(ctx, precondition.Subject{Session: session, Ordinal: ordinal, Purpose: purpose, Action: action})

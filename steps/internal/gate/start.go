@@ -15,8 +15,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// This file decides whether a restarted chain node is still making progress with its start, so that a slow start is
-// not mistaken for a failure. A node is identified by its ordinal, its number in the network.
+// This file decides whether a restarted chain node is still making progress with its start, so that a slow start is not
+// mistaken for a failure.
 
 // StartTimeout returns how long a new pod can go without progress before it counts as failed. It is the setting
 // readyTimeout, or twice the expected time of a restart if that is longer. The expected time comes from
@@ -96,8 +96,8 @@ func RunsWithoutCrash(pod *corev1.Pod) bool {
 		!slices.ContainsFunc(statuses, func(c corev1.ContainerStatus) bool { return c.RestartCount > 0 }) && workload.StartupProblem(pod) == ""
 }
 
-// NodeStatuses returns the RPC status of the nodes that respond. It reuses the responses in the census (the observed
-// state of the pods and the chain), and queries only the other nodes. The census may be nil.
+// NodeStatuses returns the RPC status of the nodes that respond. It reuses the responses in the census, and queries
+// only the other nodes. The census may be nil.
 func (g *Gate) NodeStatuses(ctx context.Context, observed *census.Census, ordinals roster.Ordinals) map[int]chain.Node {
 	statuses := map[int]chain.Node{}
 	var unqueried []int

@@ -13,15 +13,13 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step/precondition"
 )
 
-// This file has Gate.Stop, which stops chain nodes after checking that this is safe. A transition is the record of an
-// unfinished restart in the ValidatorNetwork's status, and names the pod to replace.
+// This file has Gate.Stop, which stops chain nodes after checking that this is safe.
 
 // StopRequest specifies which nodes Stop stops, and how.
 type StopRequest struct {
 	// Purpose is the reason for the stop, and selects the checks that apply.
 	Purpose precondition.Purpose
-	// Nodes are the ordinals (the numbers in the network) of the nodes to stop. Their transitions name the pods to
-	// delete.
+	// Nodes are the ordinals of the nodes to stop. Their transitions name the pods to delete.
 	Nodes roster.Ordinals
 	// Deletions is an alternative to Nodes. It names the pods and the revisions of their replacements explicitly.
 	Deletions []PodDeletion

@@ -17,8 +17,7 @@ import (
 )
 
 // This file checks that a new pod signs about the same share of blocks as the previous pod and the other validators.
-// The measurement for one pod is called a trial. A Verifier checks the nodes after a restart, using a census: the
-// observed state of the pods and the chain at one moment.
+// The measurement for one pod is called a trial. A Verifier checks the nodes after a restart, using a census.
 
 // ErrSignsTooFew reports that a new pod signs clearly fewer blocks than expected.
 var ErrSignsTooFew = errors.New("misses too many blocks")

@@ -26,8 +26,7 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
 )
 
-// This file verifies chain nodes after a restart. Its input is a census, the observed state of the pods and the chain
-// at one moment. A node is identified by its ordinal, its number in the network.
+// This file verifies chain nodes after a restart. Its input is a census.
 
 // Verifier verifies that restarted nodes work: each new pod must be ready and synced, and must sign new blocks.
 type Verifier struct {

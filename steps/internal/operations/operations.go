@@ -13,8 +13,8 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/pending"
 )
 
-// Finishers maps each kind of transition to the function that finishes it. A transition is an unfinished change of a
-// chain node, such as a restart. A run records it in the ValidatorNetwork's status, so that a later run can finish it.
+// Finishers maps each kind of transition to the function that finishes it. A run records it in the ValidatorNetwork's
+// status, so that a later run can finish it.
 var Finishers = pending.Finishers{
 	v1alpha1.TransitionRestart:  roll.FinishRestart,
 	v1alpha1.TransitionRollback: roll.FinishRollback,

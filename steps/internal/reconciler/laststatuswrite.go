@@ -39,7 +39,6 @@ func (r *LastStatusWrite) writeUnlessRepeated(s *step.Session, fingerprint strin
 	if r == nil || n.Spec.Clusters == nil {
 		return write()
 	}
-	// Token is the lock's fencing token, a number that rises with each acquisition.
 	overwritten := n.Status.Token == r.token && n.Status.Revision != r.revision && n.Status.ObservedGeneration == n.Generation
 	if fingerprint != "" && fingerprint == r.fingerprint &&
 		overwritten && s.Now().Sub(r.writtenAt) < statusYieldPeriod {

@@ -18,7 +18,7 @@ import (
 )
 
 // This file writes the findings of a reconciliation to the ValidatorNetwork's status. Drift is a difference between the
-// desired and the observed state. A census is a snapshot of the pods and the chain.
+// desired and the observed state.
 
 // recordDrift updates the status in any of these cases:
 //   - a condition or a validator's state has changed;

@@ -26,8 +26,8 @@ func checkRestarts(ctx context.Context, s *step.Session, workloads *workload.Nod
 	// only warn, because this function reports only refusals.
 	skip := []restartcheck.CheckName{restartcheck.SchedulingCheck, restartcheck.LivenessCheck, restartcheck.DigestsCheck, restartcheck.UnguardedRestartsCheck}
 	nodes := s.DesiredNodes()
-	// Check followers (non-validator nodes) only if no validator has a pending template, so that a problem of a
-	// follower never delays a validator.
+	// Check followers only if no validator has a pending template, so that a problem of a follower never delays a
+	// validator.
 	if !slices.ContainsFunc(nodes, func(ordinal int) bool { return workloads.ByOrdinal[ordinal].IsOutdated }) {
 		nodes = plan.RunningFollowers(workloads)
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 // A reconciliation reads the validators' Secrets to detect a key mismatch: a Secret with another consensus key than the
-// validator signs with. This file limits how many Secrets are read. An ordinal is a validator's index in the network.
+// validator signs with. This file limits how many Secrets are read.
 
 // maxWatchedSecrets bounds the Secrets that a watcher reads in one reconciliation.
 const maxWatchedSecrets = 16

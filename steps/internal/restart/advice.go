@@ -19,8 +19,7 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
-// This file builds the advice that tells a user what to do after a restart has failed. A transition is the record of
-// the unfinished restart in the ValidatorNetwork's status.
+// This file builds the advice that tells a user what to do after a restart has failed.
 
 // failureAdvice returns the advice for the user when restarts have failed and need manual intervention.
 func (r *Runner) failureAdvice(ctx context.Context, ordinals roster.Ordinals, err error) remedy.Advice {

@@ -22,8 +22,6 @@ import (
 // During the trial, the StatefulSet has the update strategy OnDelete, so every new pod gets the untested template.
 // Suppose that the batch is validator-3, and a node drain evicts validator-1 at the same time. Then validator-1 gets
 // the untested template too, and is called a "bystander".
-//
-// A transition is the record of an unfinished restart in the ValidatorNetwork's status.
 
 // RecordBystanders writes a transition for each bystander in the consensus set that has not signed from its new pod, so
 // that the bystander is verified or rolled back before it is jailed. It returns those bystanders.

@@ -26,7 +26,7 @@ import (
 
 // This file waits for the "proof" of a batch of restarts. A validator is proven when its new pod is ready and synced,
 // and has signed new blocks. A pod with a new template must then also stay ready for a trial period. Until then, the
-// ValidatorNetwork's status records the restart as a transition. A census is a snapshot of the pods and the chain.
+// ValidatorNetwork's status records the restart as a transition.
 
 // ProofOptions are the options of Prove. They are needed only for a batch that began on a halted chain.
 type ProofOptions struct {

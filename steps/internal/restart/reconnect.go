@@ -36,7 +36,7 @@ import (
 // Only another restart helps.
 //
 // A node without a connection to the other validators is "cut off". A restart that only makes a node resolve and dial
-// its peers again is a "redial". A transition is the record of an unfinished restart in the ValidatorNetwork's status.
+// its peers again is a "redial".
 
 const (
 	// MaxRedials is how often a run restarts a validator only because its node is cut off or stuck.
@@ -417,7 +417,7 @@ func (r *Runner) stallIfStillCutOff(unproven roster.Ordinals, cause error) error
 }
 
 // hasDisconnectedOthers reports whether a node that worked before the restarts seems cut off now: a validator is
-// missing from the last commit, or a follower (a non-validator node) has no peers.
+// missing from the last commit, or a follower has no peers.
 func (r *Runner) hasDisconnectedOthers() bool {
 	return r.LastCensus != nil && slices.ContainsFunc(r.WorkingNodes, func(o int) bool {
 		validator := r.LastCensus.Get(o)

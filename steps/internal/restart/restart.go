@@ -84,8 +84,7 @@ func (r *Runner) replacePods(ctx context.Context, batch map[int]*v1alpha1.Transi
 func (r *Runner) VerifyOrRollBack(ctx context.Context, ordinals roster.Ordinals, moreRestarts MoreRestarts) error {
 	var err error
 	validators := roster.WithoutFollowers(ordinals)
-	// Verify the validators and the followers (non-validator nodes) separately, so that a failed sentry does not roll
-	// back a validator.
+	// Verify the validators and the followers separately, so that a failed sentry does not roll back a validator.
 	for _, group := range []roster.Ordinals{validators, ordinals.Without(validators)} {
 		if len(group) > 0 && (err == nil || fault.HasCode(err, fault.TimedOut)) {
 			// Store a stall now, because the run continues, and ReconnectOthers must not restart a stalled node.

@@ -19,7 +19,7 @@ import (
 )
 
 // This file checks the transactions of a plan against the chain before the operation starts, so that an operation that
-// is bound to fail changes nothing. A snapshot (census.Census) is the observed state of the pods and the chain.
+// is bound to fail changes nothing.
 
 const (
 	// previewTimeout bounds the check of one transaction.

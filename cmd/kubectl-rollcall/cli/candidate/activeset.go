@@ -16,8 +16,7 @@ import (
 // checkActiveSetHasRoom returns an error if a candidate (a new validator that is being prepared) could not enter the chain's active set when a
 // later scale-up stakes it.
 func (p *Plan) checkActiveSetHasRoom(ctx context.Context) error {
-	// Take a census: the current state of the pods and the chain. It covers only the validators that have a pod or a stake, because the other
-	// validators may have no keys yet.
+	// Take a census. It covers only the validators that have a pod or a stake, because the other validators may have no keys yet.
 	observed, err := p.session.TakeCensus(ctx, census.Options{})
 	if err != nil {
 		p.addManualTask(remedy.New("check that the chain's active set has a place for each candidate; this command could not: %s",

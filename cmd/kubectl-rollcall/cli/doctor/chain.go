@@ -82,7 +82,6 @@ func (e *examination) checkChainNodes(ctx context.Context) {
 	}
 	e.reportProblems(nodesCheck, fmt.Sprintf("%d nodes respond, at height %d", syncedCount, observed.Height), fix, problems)
 	e.checkFollowers(observed)
-	// Witnesses are the extra RPC nodes that the user lists in spec.chain.witnesses to confirm the chain's state.
 	e.checkWitnesses(observed)
 	e.checks = append(e.checks, Consensus(e.network, observed, e.desiredOrdinals()))
 	e.checkReadyPodDisks(ctx, observed)
@@ -131,7 +130,7 @@ func (e *examination) describeNodeError(collector *census.Collector, ordinal int
 }
 
 // Consensus returns the check of whether the chain produces blocks and the desired validators sign. observed is the current state of the
-// pods and the chain, and desired has the ordinals (indexes in the network) of the desired validators.
+// pods and the chain, and desired has the ordinals of the desired validators.
 func Consensus(n *v1alpha1.ValidatorNetwork, observed *census.Census, desired []int) Check {
 	const maxFixes = 3
 	e := &examination{network: n}

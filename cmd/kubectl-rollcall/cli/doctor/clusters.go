@@ -92,7 +92,7 @@ func (e *examination) checkMemberPermissions(ctx context.Context, check string, 
 	}
 }
 
-// clientsOf returns the clients for the cluster of a chain node, which is identified by its ordinal (its index in the network).
+// clientsOf returns the clients for the cluster of a chain node, which is identified by its ordinal.
 func (e *examination) clientsOf(ordinal int) *kube.Clients {
 	return e.session.Clients.ForCluster(e.layout.Cluster(ordinal))
 }

@@ -129,8 +129,8 @@ func (e *examination) checkRestarts(ctx context.Context) (foundProblem bool) {
 			e.report(string(outcome.Check), OK, "%s", outcome.Message)
 			continue
 		}
-		// Report at most a warning in two cases. A problem of followers (non-validator nodes) does not endanger any voting power. A
-		// scheduling problem is either a routine cordon, or a lost Kubernetes node, which checkWorkloads already reports as a failure.
+		// Report at most a warning in two cases. A problem of followers does not endanger any voting power. A scheduling
+		// problem is either a routine cordon, or a lost Kubernetes node, which checkWorkloads already reports as a failure.
 		if outcome.Check == restartcheck.SchedulingCheck || e.areAllFollowers(outcome.Nodes) {
 			outcome.Verdict = min(outcome.Verdict, restartcheck.Warning)
 		}

@@ -60,7 +60,7 @@ func (e *examination) checkValidatorCount() {
 	}
 }
 
-// desiredOrdinals returns the ordinals (indexes in the network) of the desired validators, or nil without a network.
+// desiredOrdinals returns the ordinals of the desired validators, or nil without a network.
 func (e *examination) desiredOrdinals() []int {
 	if e.network == nil {
 		return nil
@@ -131,7 +131,6 @@ func (e *examination) checkLock(ctx context.Context) {
 	case err != nil:
 		e.report(check, Unknown, "%v", err)
 	case !state.Info.IsHeld:
-		// Token is the lock's fencing token, a number that rises with each acquisition.
 		e.report(check, OK, "free (last token %d)", state.Info.Token)
 	case state.RunEndReason != "":
 		e.reportWithFix(check, Failed, remedy.New("start a run, which takes over the lock immediately: %s",

@@ -161,8 +161,8 @@ func (e *examination) installedComponents(ctx context.Context) (dirs []string) {
 	return dirs
 }
 
-// affectedOrdinals returns the ordinals (indexes in the network) of the chain nodes that the next operation can act on: the desired
-// validators, the validator that joins next, and any other validator with a pod in a shared StatefulSet.
+// affectedOrdinals returns the ordinals of the chain nodes that the next operation can act on: the desired validators, the
+// validator that joins next, and any other validator with a pod in a shared StatefulSet.
 func (e *examination) affectedOrdinals() []int {
 	ordinals := slices.Concat(e.desiredOrdinals(), e.nextCandidate)
 	if e.workloads != nil && e.workloads.SharedStatefulSet != nil { // a rolling restart also updates the pods of retired validators in a shared StatefulSet

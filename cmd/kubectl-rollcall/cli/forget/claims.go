@@ -75,8 +75,8 @@ func (s nodeWorkload) hasClaims() bool {
 	return len(s.Spec.VolumeClaimTemplates)+len(s.namedClaims()) > 0
 }
 
-// readMounts returns, for each claim, the ordinals (indexes in the network) of the chain nodes whose pods mount it. It gets each pod again,
-// because workload.NodeStates omits the pods' volumes.
+// readMounts returns, for each claim, the ordinals of the chain nodes whose pods mount it. It gets each pod again, because
+// workload.NodeStates omits the pods' volumes.
 func readMounts(ctx context.Context, s *step.Session, workloads *workload.NodeStates) (map[claim]roster.Ordinals, error) {
 	mountedBy := map[claim]roster.Ordinals{}
 	for ordinal, listed := range workloads.Pods() {

@@ -53,7 +53,6 @@ func requireNoData(ctx context.Context, s *step.Session, sets []nodeWorkload) er
 		return fault.New(fault.Refused, "the nodes are stopped, but the recorded history may still exist").Because(format, args...).
 			WithAdvice("start the nodes on the new chain, then %s", remedy.RunCommandAgain)
 	}
-	// Witnesses are the extra RPC nodes that the user lists in spec.chain.witnesses to confirm the chain's state.
 	if _, external := census.WitnessesOf(s.Network); len(external) > 0 {
 		return refusal("spec.chain.witnesses lists nodes outside this network")
 	}

@@ -261,9 +261,8 @@ func checkStakedKey(
 // restartTimeout bounds the wait for a chain node that this operation has stopped or restarted.
 const restartTimeout = 2 * time.Minute
 
-// censusWithNodeKey takes a census, which is a snapshot of the pods and the chain. Unlike an ordinary census, it
-// accepts whichever key the validator's chain node runs with, because that node might be the only one in this network
-// that can report the chain's state.
+// censusWithNodeKey takes a census. Unlike an ordinary census, it accepts whichever key the validator's chain node runs
+// with, because that node might be the only one in this network that can report the chain's state.
 func censusWithNodeKey(ctx context.Context, s *step.Session, ordinal int) (*census.Census, error) {
 	censusTaker := s.Collector
 	censusTaker.Network = s.Network.DeepCopy()

@@ -311,7 +311,7 @@ func addUnsyncedNodes(ctx context.Context, s *step.Session, notReady map[int]str
 		}
 	}
 	nodes, errs := s.QueryNodeStatus(ctx, ordinals)
-	// Fill in just enough of a Census, the observed state of the pods and the chain, to call its IsSynced method.
+	// Fill in just enough of a Census to call its IsSynced method.
 	observed := &census.Census{}
 	for _, node := range nodes {
 		observed.Height = max(observed.Height, node.Height)

@@ -63,8 +63,8 @@ func startPodsDespiteRefusal(ctx context.Context, s *step.Session, workloads *wo
 	}
 }
 
-// planFromCensus builds and checks the plan from a census, which is a snapshot of the pods, the nodes and the chain. It
-// records the plan unless this is a dry run, which holds no lock.
+// planFromCensus builds and checks the plan from a census. It records the plan unless this is a dry run, which holds no
+// lock.
 func planFromCensus(
 	ctx context.Context, s *step.Session, observed *census.Census, opts planning.Options, powerPerStake int64, abandonDelegations bool,
 ) (step.Result, error) {

@@ -22,9 +22,9 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
 )
 
-// This file starts and stops validator pods for a scale-up or scale-down. A pod stops only after its validator has left
-// the consensus set. A pod starts only after the double-sign check: its key must not have signed the last
-// plan.UnsignedBlocksBeforeHandover blocks, except before a run removed it. The checks work on a census, which is a snapshot of the pods and the chain.
+// This file starts and stops validator pods for a scale-up or scale-down. A pod stops only after its validator has left the consensus set. A pod starts
+// only after the double-sign check: its key must not have signed the last plan.UnsignedBlocksBeforeHandover blocks, except before a run removed it. The
+// checks work on a census.
 
 // Scale starts and stops pods until the desired validators run. doubleSignTimeout bounds the double-sign check. Once
 // the pods run, the functions in finishers complete any restarts that earlier runs have left unfinished.

@@ -17,8 +17,8 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
 )
 
-// followersToRestart returns the followers (non-validator nodes, such as sentries) that a recovery restarts together
-// with the validators. It also returns a warning for each follower that is left out, or whose key has voting power.
+// followersToRestart returns the followers that a recovery restarts together with the validators. It also returns a
+// warning for each follower that is left out, or whose key has voting power.
 func followersToRestart(
 	ctx context.Context, session *step.Session, nodeStates *workload.NodeStates, image string,
 ) (restartable roster.Ordinals, warnings []remedy.Advice) {

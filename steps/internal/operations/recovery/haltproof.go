@@ -25,8 +25,8 @@ import (
 )
 
 // A recovery restarts all validators at once, which would halt a running chain. This file therefore proves first that
-// the chain is already halted. Normally the evidence is a census: a snapshot of the pods and the chain, read from a
-// synced node. If no synced node responds, the state of each pod is the evidence.
+// the chain is already halted. Normally the evidence is a census read from a synced node. If no synced node responds,
+// the state of each pod is the evidence.
 
 // errNotHalted is wrapped in the error of proveHalt if the chain is running.
 var errNotHalted = errors.New("the chain is not halted")

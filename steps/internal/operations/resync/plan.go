@@ -44,7 +44,7 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, source So
 	}
 	ordinal, _ := s.Layout.Ordinal(s.Common.Names[0]) // the name was validated when the session was set up
 	validator := observed.Get(ordinal)
-	// Followers (non-validator nodes) are never in status.roster.
+	// Followers are never in status.roster.
 	missingFromRoster := network.RosterEntryOf(s.Network, ordinal) == nil && s.LockHold != nil && !roster.IsFollower(ordinal)
 	if validator == nil || missingFromRoster {
 		return step.Result{}, fault.New(fault.Config, "%s is not a validator of this network yet", s.Common.Names[0]).

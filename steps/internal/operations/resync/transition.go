@@ -29,7 +29,7 @@ import (
 
 // This file prepares a resync, the replacement of a validator's chain data, and decides when the pod may stop. The
 // result is a Transition: the record in the ValidatorNetwork's status from which a later run can continue. The
-// decisions are based on a census, which is a snapshot of the pods and the chain.
+// decisions are based on a census.
 
 // isAlreadyInProgress reports whether an earlier run has already stopped the validator for the same request, so that
 // this run only has to continue that resync.
@@ -174,7 +174,6 @@ var safeStopTimeout = step.WaitLimit{Blocks: 2 * plan.UnsignedBlocksBeforeHandov
 // keeps a node from signing a height twice. As a substitute, the resync records the current height as MinSigningHeight,
 // and the node signs only above it.
 func (rs *resyncer) beginWhenSafe(ctx context.Context, ordinal int, request v1alpha1.ResyncRequest) error {
-	// Token is the lock's fencing token, a number that rises with each acquisition.
 	request.ID = fmt.Sprintf("%s-%d", rs.session.Now().UTC().Format("20060102-150405"), rs.session.LockHold.Token())
 	var planned *v1alpha1.Transition
 	var initialHeight int64

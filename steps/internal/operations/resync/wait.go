@@ -25,9 +25,8 @@ import (
 )
 
 // This file contains the waits of a resync, the replacement of a validator's chain data, and decides when they end. The
-// data is replaced by the wrapper rollcall-node in the pod, or by a Job; both log reports on their progress. A census
-// is a snapshot of the pods and the chain. A pod has an "accidental revision" if it was recreated from a pod template
-// that was edited during the resync.
+// data is replaced by the wrapper rollcall-node in the pod, or by a Job; both log reports on their progress. A pod has
+// an "accidental revision" if it was recreated from a pod template that was edited during the resync.
 
 // errorFromReport returns the error for a request that rollcall-node or the Job has refused.
 func errorFromReport(report *nodeapi.ResyncStatus) error {

@@ -23,8 +23,7 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
-// This file has the checks that a rolling restart ("roll") must pass when it is planned. A transition is the record of
-// one node's restart in the ValidatorNetwork's status.
+// This file has the checks that a rolling restart ("roll") must pass when it is planned.
 
 // checkRestarts returns an error if a chain upgrade is imminent, or if any restart fails its safety checks. Otherwise
 // it returns the transitions that the run would write now, by ordinal.

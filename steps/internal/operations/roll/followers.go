@@ -15,9 +15,9 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
-// excludeUnfitFollowers removes followers (non-validator nodes, such as sentries) from a rolling restart of all nodes,
-// if their restart would block the other restarts. It returns a warning for each removed follower. If no other node
-// would remain, it removes nothing, so that the run reports the followers' problem as an error.
+// excludeUnfitFollowers removes followers from a rolling restart of all nodes, if their restart would block the other
+// restarts. It returns a warning for each removed follower. If no other node would remain, it removes nothing, so that
+// the run reports the followers' problem as an error.
 func excludeUnfitFollowers(
 	ctx context.Context, session *step.Session, restartGate *gate.Gate, observed *census.Census, rolling plan.RollingRestart,
 	haltChange plan.HaltHeightChange,

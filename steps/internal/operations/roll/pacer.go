@@ -42,8 +42,7 @@ func newPacer(ctx context.Context, session *step.Session, atOnce operation.Resta
 }
 
 // setTrial sets how long a node's new pod must stay ready. The first node with a new template gets the longest trial.
-// Followers (non-validator nodes) have their own pod templates, so the first follower of each StatefulSet gets the
-// longest trial too.
+// Followers have their own pod templates, so the first follower of each StatefulSet gets the longest trial too.
 func (p *pacer) setTrial(ctx context.Context, observed *census.Census, validator census.Validator, record *v1alpha1.Transition) error {
 	nodeStates, ordinal := observed.NodeStates, validator.Ordinal
 	isFirstTrial := !p.TemplateVerified

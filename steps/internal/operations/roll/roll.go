@@ -364,8 +364,8 @@ func (r *roller) chooseBatch(ctx context.Context, snapshot *census.Census, remai
 // chooseWhileHalted returns the next batch on a halted chain. It returns an error if all candidates are still starting.
 // Those nodes may end the halt by themselves, and the roll can then run with all its checks.
 func (r *roller) chooseWhileHalted(snapshot *census.Census, remaining roster.Ordinals) ([]census.Validator, error) {
-	// If the chain has halted during this roll, the new template may be the cause. The followers (non-validator nodes,
-	// such as sentries) must then not all get that template at once.
+	// If the chain has halted during this roll, the new template may be the cause. The followers must then not all get
+	// that template at once.
 	if len(r.restartCount) > 0 {
 		remaining = roster.WithoutFollowers(remaining)
 	}

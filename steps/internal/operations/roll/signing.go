@@ -13,8 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// This file checks that a rolling restart ("roll") does not stop other validators from signing. A census is a snapshot
-// of the pods and the chain, with the latest commits.
+// This file checks that a rolling restart ("roll") does not stop other validators from signing.
 
 // stoppedSigning returns the validators that this run has restarted, and that have stopped signing since. The roll
 // restarts them again, so a validator that has used up its maxRestarts is left out.

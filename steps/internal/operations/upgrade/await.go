@@ -30,9 +30,9 @@ import (
 // This file polls the pods and the chain until a running upgrade has something to do. First the chain nodes halt at the
 // upgrade's height, then their pods are replaced, and finally each node is verified: it signs, or has synced, with the
 // new binary. Until a node is verified, the ValidatorNetwork's status has a transition (a record of unfinished work)
-// for the node. A follower is a non-validator node, such as a sentry.
+// for the node.
 
-// nextAction is what an upgradeRun does next. Nodes are identified by their ordinals.
+// nextAction is what an upgradeRun does next.
 type nextAction struct {
 	nodeStates            *workload.NodeStates
 	haltedNodes           roster.Ordinals // nodes that have halted, and whose pods are replaced to get the new binary

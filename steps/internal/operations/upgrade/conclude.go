@@ -219,8 +219,7 @@ func (run *upgradeRun) markAppliedIfPassed(ctx context.Context) error {
 }
 
 // isRequired reports whether the upgrade fails unless this node is verified. A validator whose key has moved to another
-// ValidatorNetwork is not required. A follower (a non-validator node) is required once the upgrade has replaced its
-// pod.
+// ValidatorNetwork is not required. A follower is required once the upgrade has replaced its pod.
 func (run *upgradeRun) isRequired(ordinal int) bool {
 	if roster.IsFollower(ordinal) {
 		return run.hasUpgradeTransition(ordinal)

@@ -81,7 +81,7 @@ func (run *upgradeRun) stillNeedsPreviousBinary(ordinal int, state workload.Node
 // isWholeStatefulSetBehind reports whether a node shares its StatefulSet with other nodes, and all of them are below the
 // upgrade's height. This happens when sentries halt before their validators, or the reverse. Such a StatefulSet keeps
 // its pod template, because a recreated pod still needs the previous binary. The result is always false in a network
-// without followers (non-validator nodes, such as sentries).
+// without followers.
 func isWholeStatefulSetBehind(states *workload.NodeStates, ordinal int, isBehind func(int) bool) bool {
 	return len(states.Layout.Followers()) > 0 && states.SharesStatefulSet(ordinal) && !slices.ContainsFunc(states.ExpectedNodes(), func(o int) bool {
 		return states.InSameStatefulSet(o, ordinal) && !isBehind(o)

@@ -20,8 +20,7 @@ import (
 )
 
 // This file verifies the nodes whose pods an upgrade has replaced. A validator is verified once it signs above the
-// upgrade's height, and a follower (a non-validator node) once it has synced. A transition is the record of a node's
-// unfinished work in the ValidatorNetwork's status.
+// upgrade's height, and a follower once it has synced.
 
 // verifyUpgradedNodes checks once whether the upgraded nodes sign or have synced. laggingNodes are the nodes that do
 // not have the new binary yet. Once the chain runs again, the upgrade waits only briefly for nodes that lag or crash.
