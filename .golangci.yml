@@ -51,39 +51,40 @@ linters:
           deny:
             - {pkg: github.com/rollcall-dev/rollcall/internal/, desc: the API has no dependencies}
         chain:
-          files: ["${config-path}/internal/**", "!${config-path}/internal/{chain,roster,kube,census,state,plan,step,adopt,board,bootstrap,rbac,runs}/**", "!$test"]
+          files: ["${config-path}/internal/**", "!${config-path}/internal/{chain,roster,kube,census,state,plan,step,adopt,board,bootstrap,rbac,runs,wrapper}/**", "!$test"]
           deny:
             - {pkg: github.com/rollcall-dev/rollcall/internal/chain, desc: a higher layer}
         roster:
-          files: ["${config-path}/internal/**", "!${config-path}/internal/{roster,kube,census,state,plan,step,adopt,board,bootstrap,rbac,runs}/**", "!$test"]
+          files: ["${config-path}/internal/**", "!${config-path}/internal/{roster,kube,census,state,plan,step,adopt,board,bootstrap,rbac,runs,wrapper}/**", "!$test"]
           deny:
             - {pkg: github.com/rollcall-dev/rollcall/internal/roster, desc: a higher layer}
         kube:
-          files: ["${config-path}/internal/**", "!${config-path}/internal/{kube,census,state,plan,step,adopt,board,bootstrap,rbac,runs}/**", "!$test"]
+          files: ["${config-path}/internal/**", "!${config-path}/internal/{kube,census,state,plan,step,adopt,board,bootstrap,rbac,runs,wrapper}/**", "!$test"]
           deny:
             - {pkg: github.com/rollcall-dev/rollcall/internal/kube, desc: a higher layer}
         census:
-          files: ["${config-path}/internal/**", "!${config-path}/internal/{census,state,plan,step,adopt,board,bootstrap,rbac,runs}/**", "!$test"]
+          files: ["${config-path}/internal/**", "!${config-path}/internal/{census,state,plan,step,adopt,board,bootstrap,rbac,runs,wrapper}/**", "!$test"]
           deny:
             - {pkg: github.com/rollcall-dev/rollcall/internal/census, desc: a higher layer}
         state:
-          files: ["${config-path}/internal/**", "!${config-path}/internal/{state,plan,step,adopt,board,bootstrap,rbac,runs}/**", "!$test"]
+          files: ["${config-path}/internal/**", "!${config-path}/internal/{state,plan,step,adopt,board,bootstrap,rbac,runs,wrapper}/**", "!$test"]
           deny:
             - {pkg: github.com/rollcall-dev/rollcall/internal/state, desc: a higher layer}
         plan:
-          files: ["${config-path}/internal/**", "!${config-path}/internal/{plan,step,adopt,board,bootstrap,rbac,runs}/**", "!$test"]
+          files: ["${config-path}/internal/**", "!${config-path}/internal/{plan,step,adopt,board,bootstrap,rbac,runs,wrapper}/**", "!$test"]
           deny:
             - {pkg: github.com/rollcall-dev/rollcall/internal/plan, desc: a higher layer}
         step:
-          files: ["${config-path}/internal/**", "!${config-path}/internal/{step,adopt,board,bootstrap,rbac,runs}/**", "!$test"]
+          files: ["${config-path}/internal/**", "!${config-path}/internal/{step,adopt,board,bootstrap,rbac,runs,wrapper}/**", "!$test"]
           deny:
             - {pkg: github.com/rollcall-dev/rollcall/internal/step, desc: a higher layer}
         services:
-          files: ["${config-path}/internal/**", "!${config-path}/internal/{adopt,board,bootstrap,rbac,runs}/**", "!$test"]
+          files: ["${config-path}/internal/**", "!${config-path}/internal/{adopt,board,bootstrap,rbac,runs,wrapper}/**", "!$test"]
           deny:
             - {pkg: github.com/rollcall-dev/rollcall/internal/adopt, desc: a higher layer}
             - {pkg: github.com/rollcall-dev/rollcall/internal/board, desc: a higher layer}
             - {pkg: github.com/rollcall-dev/rollcall/internal/bootstrap, desc: a higher layer}
+            - {pkg: github.com/rollcall-dev/rollcall/internal/wrapper, desc: a higher layer}
             - {pkg: github.com/rollcall-dev/rollcall/internal/rbac, desc: a higher layer}
             - {pkg: github.com/rollcall-dev/rollcall/internal/runs, desc: a higher layer}
         pending:
@@ -191,11 +192,11 @@ linters:
         linters: [gocyclo]
       # Functions that are above the limit. Split one when you change it, and add none.
       - {linters: [gocyclo], path: internal/bootstrap/devnet/devnet\.go, text: '[`.]Complete`'}
-      - {linters: [gocyclo], path: internal/bootstrap/node/node\.go, text: '[`.]runOnce`'}
-      - {linters: [gocyclo], path: internal/bootstrap/node/verification\.go, text: '[`.]checkProgress`'}
+      - {linters: [gocyclo], path: internal/wrapper/node/node\.go, text: '[`.]runOnce`'}
+      - {linters: [gocyclo], path: internal/wrapper/node/verification\.go, text: '[`.]checkProgress`'}
       - {linters: [gocyclo], path: internal/census/consensus\.go, text: '[`.]readSetAndCommits`'}
       - {linters: [gocyclo], path: internal/chain/exec/run\.go, text: '[`.]runCommand`'}
-      - {linters: [gocyclo], path: internal/chain/pocket/standin/standin\.go, text: '[`.]serve`'}
+      - {linters: [gocyclo], path: test/standin/standin\.go, text: '[`.]serve`'}
       - {linters: [gocyclo], path: internal/plan/roll\.go, text: '[`.]nextValidators`'}
       - {linters: [gocyclo], path: internal/plan/upgrade\.go, text: '[`.]MakeUpgrade`'}
       - {linters: [gocyclo], path: internal/state/lock/acquire\.go, text: '[`.]acquireWithToken`'}

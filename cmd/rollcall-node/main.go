@@ -15,10 +15,10 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/rollcall-dev/rollcall/internal/bootstrap/node"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 	"github.com/rollcall-dev/rollcall/internal/version"
+	"github.com/rollcall-dev/rollcall/internal/wrapper/node"
 )
 
 const usage = `rollcall-node runs a chain binary as a validator node.

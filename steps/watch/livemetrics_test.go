@@ -10,9 +10,9 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census/verdict"
-	fake "github.com/rollcall-dev/rollcall/internal/census/verdict/verdicttest"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/steps/internal/reconciler"
+	fake "github.com/rollcall-dev/rollcall/test/verdicttest"
 )
 
 // leaderWith returns the metrics of a leader whose sampler has a sample, which may be nil.

@@ -20,8 +20,8 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/profile"
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/chain/conformance"
 	"github.com/rollcall-dev/rollcall/internal/chain/cosmos"
+	"github.com/rollcall-dev/rollcall/test/conformance"
 	"github.com/rollcall-dev/rollcall/test/daemons"
 	"github.com/rollcall-dev/rollcall/test/localnet"
 )

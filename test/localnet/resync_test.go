@@ -19,11 +19,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/genesis"
-	"github.com/rollcall-dev/rollcall/internal/bootstrap/node"
-	"github.com/rollcall-dev/rollcall/internal/bootstrap/resync"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/comet"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
+	"github.com/rollcall-dev/rollcall/internal/wrapper/node"
+	"github.com/rollcall-dev/rollcall/internal/wrapper/resync"
 	"github.com/rollcall-dev/rollcall/test/localnet"
 )
 

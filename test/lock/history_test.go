@@ -32,8 +32,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/state/lock"
-	"github.com/rollcall-dev/rollcall/internal/state/lock/locktest"
 	"github.com/rollcall-dev/rollcall/test/kubetest"
+	"github.com/rollcall-dev/rollcall/test/locktest"
 )
 
 func TestMain(m *testing.M) {

@@ -1,5 +1,5 @@
 // Package nodecases is the table of cases that both rollcall-node and the simulator's model of it
-// must pass. internal/bootstrap/node plays the table against a fake chain binary and mock peers, and
+// must pass. internal/wrapper/node plays the table against a fake chain binary and mock peers, and
 // test/sim plays it against the model.
 //
 // The table omits what needs a full volume or minutes of real time: archives that are too large,

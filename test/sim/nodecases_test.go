@@ -24,7 +24,7 @@ import (
 	"github.com/rollcall-dev/rollcall/test/sim/cluster"
 )
 
-// The real rollcall-node passes the same table in internal/bootstrap/node.
+// The real rollcall-node passes the same table in internal/wrapper/node.
 func TestTheModelOfRollcallNode(t *testing.T) {
 	for name, c := range nodecases.Table {
 		t.Run(name, func(t *testing.T) {

@@ -26,8 +26,8 @@ var irreversible = map[string][]string{
 	},
 
 	// The deletion of a node's data: the consent, the proof of the new data, and the files.
-	"internal/bootstrap/node": {"mayBeCausedByData", "verification.checkProgress", "monitor.verifyData"},
-	"internal/bootstrap/resync": {
+	"internal/wrapper/node": {"mayBeCausedByData", "verification.checkProgress", "monitor.verifyData"},
+	"internal/wrapper/resync": {
 		"replacementKeepingData", "replacement.canRollBack", "replacement.isOptionalSync", "replacement.deletedPreviousData",
 		"Volume.clearForStateSync", "Volume.downloadArchive", "Volume.DeletePreviousDataIfFull", "Volume.ranOutOfSpace", "Volume.runRequest",
 		"Volume.AcceptNewData", "Volume.DeletePreviousData", "Volume.removePreviousData", "Volume.removeData", "Volume.listChainData", "Volume.protectedEntries",

@@ -10,13 +10,10 @@ var exclusions = map[string]string{
 	"cmd/kubectl-rollcall/cli/report": "collects diagnostics into a local archive",
 	"internal/board":                  "serves a read-only dashboard",
 	"internal/census/capability":      "predicts for the reports of adopt and doctor; no operation uses it",
-	"internal/chain/conformance":      "is a test suite",
-	"internal/chain/pocket/standin":   "is a test double",
 	"internal/guardswitch":            "is constant in a release",
 	"internal/redact":                 "edits the text of logs and reports",
 	"internal/remedy":                 "renders advice",
 	"internal/remedy/edit":            "renders advice",
-	"internal/state/lock/locktest":    "is a test helper",
 	"internal/version":                "identifies the build",
 	"steps/internal/steptest":         "is a test helper",
 }

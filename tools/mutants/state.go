@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/rollcall-dev/rollcall/internal/bootstrap/atomicfile"
+	"github.com/rollcall-dev/rollcall/internal/wrapper/atomicfile"
 )
 
 // state is the directory from which an interrupted run resumes.

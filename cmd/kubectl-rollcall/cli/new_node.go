@@ -9,7 +9,6 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/devnet"
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/genesis"
-	"github.com/rollcall-dev/rollcall/internal/bootstrap/join"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/comet"
 	"github.com/rollcall-dev/rollcall/internal/chain/cosmos"
@@ -18,6 +17,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/wrapper/join"
 )
 
 // newNodeCommand returns the command "new node". It prints the manifest of chain nodes that join an existing chain as validators.

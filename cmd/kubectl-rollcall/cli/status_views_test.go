@@ -15,9 +15,9 @@ import (
 	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/doctor"
 	"github.com/rollcall-dev/rollcall/internal/board"
 	"github.com/rollcall-dev/rollcall/internal/census"
-	fake "github.com/rollcall-dev/rollcall/internal/census/verdict/verdicttest"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/state/lock"
+	fake "github.com/rollcall-dev/rollcall/test/verdicttest"
 )
 
 // truth is what a scene's views must report. It follows from the roles alone.

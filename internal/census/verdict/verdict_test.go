@@ -10,8 +10,8 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/census/verdict"
-	fake "github.com/rollcall-dev/rollcall/internal/census/verdict/verdicttest"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	fake "github.com/rollcall-dev/rollcall/test/verdicttest"
 )
 
 var noon = time.Date(2026, 12, 1, 12, 0, 0, 0, time.UTC)

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/chain/conformance"
+	"github.com/rollcall-dev/rollcall/test/conformance"
 	"github.com/rollcall-dev/rollcall/test/localnet"
 )
 

@@ -12,7 +12,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/chain/conformance"
+	"github.com/rollcall-dev/rollcall/test/conformance"
 	"github.com/rollcall-dev/rollcall/test/localnet"
 )
 

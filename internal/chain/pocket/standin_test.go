@@ -15,10 +15,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/chain/conformance"
-	"github.com/rollcall-dev/rollcall/internal/chain/pocket/standin"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/keys"
+	"github.com/rollcall-dev/rollcall/test/conformance"
+	"github.com/rollcall-dev/rollcall/test/standin"
 )
 
 const stakeAmount = "150000000001upokt"

@@ -25,8 +25,8 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/state/lock"
-	"github.com/rollcall-dev/rollcall/internal/state/lock/locktest"
 	"github.com/rollcall-dev/rollcall/test/kubetest"
+	"github.com/rollcall-dev/rollcall/test/locktest"
 )
 
 func TestUncontendedAcquireAndReleaseTakeFourRequestsIncludingTheNetworksToken(t *testing.T) {

@@ -19,7 +19,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/state/lock"
-	"github.com/rollcall-dev/rollcall/internal/state/lock/locktest"
+	"github.com/rollcall-dev/rollcall/test/locktest"
 )
 
 // fleet is member clusters a, b, c and so on. They are namespaces of one API

@@ -8,8 +8,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
-	fake "github.com/rollcall-dev/rollcall/internal/census/verdict/verdicttest"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
+	fake "github.com/rollcall-dev/rollcall/test/verdicttest"
 )
 
 func TestOnlyAFullProofReplacesTheRollbackTarget(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"os"
 	"regexp"
 
-	"github.com/rollcall-dev/rollcall/internal/bootstrap/join"
+	"github.com/rollcall-dev/rollcall/internal/wrapper/join"
 )
 
 func main() {

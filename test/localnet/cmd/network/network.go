@@ -15,10 +15,10 @@ import (
 	"time"
 
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/genesis"
-	"github.com/rollcall-dev/rollcall/internal/bootstrap/node"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/cosmos"
 	"github.com/rollcall-dev/rollcall/internal/keys"
+	"github.com/rollcall-dev/rollcall/internal/wrapper/node"
 )
 
 const (
