@@ -24,7 +24,7 @@ const (
 
 var (
 	product     = regexp.MustCompile(`^(api|cmd|internal|steps|manifests|workflows|tools/templates)/`)
-	testSupport = regexp.MustCompile(`_test\.go$|/(conformance|locktest|standin)/`)
+	testSupport = regexp.MustCompile(`_test\.go$`)
 	stepPackage = regexp.MustCompile(`^steps/[^/]+/[^/]+$`)
 
 	// The text of a generated file is reported at its source.

@@ -24,7 +24,7 @@ var constructed = map[string]remedy.Command{
 	"Scale": remedy.Scale(5), "ScaleN": remedy.ScaleN(), "Upgrade": remedy.Upgrade(), "UpgradeTo": remedy.UpgradeTo("chain:v2"),
 	"Recover": remedy.Recover(), "RecoverWith": remedy.RecoverWith("chain:v2"), "Restore": remedy.Restore(), "ForgetChain": remedy.ForgetChain(),
 	"AddCandidate": remedy.AddCandidate("a"), "RestoreCandidate": remedy.RestoreCandidate("a"), "PrintRBAC": remedy.PrintRBAC(),
-	"Board": remedy.Board(7655),
+	"Board":  remedy.Board(7655),
 	"Doctor": remedy.Doctor(), "Status": remedy.Status(), "WatchStatus": remedy.WatchStatus(), "Verify": remedy.Verify(), "History": remedy.History(),
 	"Follow": remedy.Follow("job/a"), "AwaitLock": remedy.AwaitLock(), "ForceUnlock": remedy.ForceUnlock("demo-3"),
 	"ShowTx": remedy.ShowTx("a"), "ShowOnlyTx": remedy.ShowOnlyTx(), "SubmitTx": remedy.SubmitTx("signed tx.json"),

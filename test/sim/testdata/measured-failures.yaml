@@ -5,6 +5,7 @@
 - seed: 2027040037
   invariant: I3
   kind: fault
+  fixed: resync-too-late-for-a-return
   cause: >-
     The zone of validator-0 loses power for 45 s, and the user resyncs that validator during the outage. With 34 blocks left, Rollcall returns to the
     previous data, although the pod with the new data is only 12 s into a normal start of 20 s; the extra Job and the second start cost about 20
@@ -22,6 +23,7 @@
 - seed: 2027040157
   invariant: I10
   kind: fault
+  fixed: resync-after-a-missing-image
   cause: >-
     Under the user's own OnDelete, the resync of the corrupt validator-2 deploys a pending template whose image cannot be pulled. After the user has
     fixed the template, resync refuses and advises roll, because resyncer.planRevision takes the current template only for a pod in CrashLoopBackOff.
@@ -50,6 +52,7 @@
 - seed: 2027040619
   invariant: I10
   kind: fault
+  fixed: resync-past-an-upgrade-after-a-missing-image
   cause: >-
     validator-0 has diverged and missed an upgrade, so its resync deploys the pending template, whose image cannot be pulled. As in 2027040157, resync
     then refuses the corrected template and advises roll, which crashes on the diverged data and restores the missing image over the user's fix. Here
@@ -58,6 +61,7 @@
 - seed: 2027040637
   invariant: I6
   kind: fault
+  fixed: rollback-of-a-bystander-without-its-key
   cause: >-
     After a refused handover, the user deletes the pod of validator-0, which is the only peer of all other nodes and has no private key, and the chain
     halts when its forgotten standby stops during an automatic roll. The rollback leaves validator-0 waiting for a signer, and Runner.Reconnect
@@ -67,6 +71,7 @@
 - seed: 2027040681
   invariant: I2
   kind: fault
+  fixed: halted-node-as-the-only-peer
   cause: >-
     Peers are listed by pod name, and an upgrade restarts four validators together, so their only peer is validator-4, which keeps the old binary
     because its Secret has a key from an interrupted handover. That node is halted and relays no votes, but it responds, so the mesh counts it as a
@@ -86,6 +91,7 @@
 - seed: 2027041022
   invariant: I3
   kind: fault
+  fixed: lost-reply-to-the-deletion-of-a-job
   cause: >-
     A resync from a slow server gives up in time, and its revert Job confirms the previous data with 30 blocks left. The reply to the deletion of that
     Job times out, which RetryIdempotentWrite does not retry, so the run exits while validator-4 is still scaled to zero. The retry starts 10 s later
@@ -95,6 +101,7 @@
 - seed: 2027041311
   invariant: I2
   kind: fault
+  fixed: new-claim-during-an-upgrade
   cause: >-
     An upgrade is terminated at its height before it deletes any pod, and the user then deletes the claim and the pod of validator-2. The resumed
     upgrade takes the empty volume for a loss in its own restart, blames the mounts, and refuses to restart the other four validators, which have a
@@ -104,6 +111,7 @@
 - seed: 2027041357
   invariant: I2
   kind: fault
+  fixed: restart-as-a-node-resumes-the-chain
   cause: >-
     The chain halts at height 63 when a zone loses power while validator-2 is isolated, and resumes with the vote of validator-2 as its isolation
     ends, before the whole zone votes again. The waiting roll takes block 64 as evidence that its census is current, but the latest canonical commit
@@ -113,6 +121,7 @@
 - seed: 2027041608
   invariant: I3
   kind: fault
+  fixed: recovery-finished-by-a-scale-up
   cause: >-
     A scale-up finishes a terminated recover but leaves Rollcall's OnDelete on the StatefulSet, and no reconcile runs before the user stages the image
     of a fork and deletes the pod of validator-2. That pod gets the new binary early, the halt height is refused because of the pending template, and
