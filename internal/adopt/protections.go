@@ -13,9 +13,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/admission"
+	"github.com/rollcall-dev/rollcall/internal/kube/configcopy"
 	"github.com/rollcall-dev/rollcall/internal/kube/pdb"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
-	"github.com/rollcall-dev/rollcall/internal/state/configcopy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 

@@ -128,7 +128,8 @@ func pastOperations(f *Facts) (entries []PastOperation) {
 			continue
 		}
 		entry := PastOperation{Title: plan.Title(&op), User: textfile.Line(op.User), Age: formatDuration(f.Now.Sub(op.FinishedAt.Time)) + " ago"}
-		if entry.Reason = textfile.Line(op.Reason); len(op.Changed) > 0 {
+		entry.Reason = textfile.Line(op.Reason)
+		if len(op.Changed) > 0 {
 			entry.Title += " (" + textfile.Line(joinNames(op.Changed, "and")) + ")"
 		}
 		if op.Phase == v1alpha1.OperationFailed {

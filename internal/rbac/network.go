@@ -24,9 +24,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/kube/configcopy"
 	"github.com/rollcall-dev/rollcall/internal/kube/pullpod"
 	"github.com/rollcall-dev/rollcall/internal/roster"
-	"github.com/rollcall-dev/rollcall/internal/state/configcopy"
 )
 
 // ServiceAccounts are the ServiceAccounts of Rollcall's pods. The first ServiceAccount runs the operations that users start.

@@ -17,11 +17,11 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
 	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/kube/configcopy"
 	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
-	"github.com/rollcall-dev/rollcall/internal/state/configcopy"
 )
 
 // This file finds chain nodes that run with outdated settings, because a ConfigMap was edited after they started.
@@ -83,7 +83,8 @@ func (c Checker) StaleSettings(ctx context.Context) (all []StaleSetting) {
 		setting.ConfigMap = candidate.configMap.Name
 		switch exit := candidate.failure; {
 		case exit != nil:
-			if setting.FailedNodes = append(setting.FailedNodes, name); len(setting.FailedNodes) == 1 {
+			setting.FailedNodes = append(setting.FailedNodes, name)
+			if len(setting.FailedNodes) == 1 {
 				setting.cause = nodelog.CrashCause(exit.Message)
 				setting.fellBack = exit.ExitCode == nodeapi.ExitCodeBadSettings
 			}

@@ -111,7 +111,8 @@ func (p *Printer) Print(log io.Reader, container string) (failed bool) {
 	var inTable bool
 	for lines.Scan() {
 		if text := lines.Text(); !strings.HasPrefix(text, "{") {
-			if inTable = inTable || tableHeading.MatchString(text); !p.Brief || !inTable && !strings.HasPrefix(text, trivialPlacement) {
+			inTable = inTable || tableHeading.MatchString(text)
+			if !p.Brief || !inTable && !strings.HasPrefix(text, trivialPlacement) {
 				p.printText(text, planCommands)
 			}
 			continue
