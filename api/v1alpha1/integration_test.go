@@ -398,8 +398,8 @@ func TestGetShowsTheRollCall(t *testing.T) {
 		"conditions": []any{map[string]any{"type": "Ready", "status": "False", "reason": "NotAllSigning", "message": "", "lastTransitionTime": "2026-01-01T00:00:00Z"}},
 	}}, "status"))
 	columns, cells := a.table(t, v1alpha1.NetworkResource)
-	require.Equal(t, []string{"Name", "Wanted", "Bonded", "Signing", "Jailed", "Height", "Lock", "Ready", "Age", "Retired", "Manifest"}, columns)
-	require.Equal(t, []any{"demo", 4.0, 4.0, 3.0, 1.0, 100.0, "ann: scale-up", "False"}, cells[:8])
+	require.Equal(t, []string{"Name", "Wanted", "Bonded", "Signing", "Jailed", "Height", "Lock", "Ready", "Reason", "Age", "Retired", "Manifest"}, columns)
+	require.Equal(t, []any{"demo", 4.0, 4.0, 3.0, 1.0, 100.0, "ann: scale-up", "False", "NotAllSigning"}, cells[:9])
 
 	_, err = a.locks().Create(t.Context(), lock("demo", map[string]any{"token": int64(7), "holder": map[string]any{
 		"user": "ann", "operation": "scale-up", "step": "stake", "run": map[string]any{"uid": "u", "name": "scale-up-x7"},

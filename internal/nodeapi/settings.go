@@ -35,6 +35,9 @@ func SettingsDigest(entries map[string]string) string {
 	return fmt.Sprintf("%x", sum.Sum(nil))
 }
 
+// SettingsConfigMap is the ConfigMap with the settings of rollcall-node, the overrides for the genesis, and Rollcall's requests.
+const SettingsConfigMap = "chain-settings"
+
 // ExitCodeBadSettings is the exit code of rollcall-node after a node has failed with changed settings. The next start in the same pod
 // uses the last settings that worked. It is EX_CONFIG of sysexits.h.
 const ExitCodeBadSettings = 78

@@ -26,6 +26,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/configcopy"
 	"github.com/rollcall-dev/rollcall/internal/kube/pullpod"
+	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
@@ -108,7 +109,7 @@ func RulesForValidators(vnet *v1alpha1.ValidatorNetwork, layout roster.Layout, o
 			pods = append(pods, layout.PodName(ordinal))
 		}
 		if layout.HasPodTemplate(ordinal) {
-			settings = []string{"chain-settings"}
+			settings = []string{nodeapi.SettingsConfigMap}
 		}
 	}
 	deploymentRules := ruleForNames("apps", "deployments", deployments, "patch")

@@ -80,7 +80,7 @@ func (w *world) runPlugin(t *testing.T, kubeconfig, command string) (string, err
 	c := cli.Command()
 	c.SetOut(&out)
 	c.SetErr(&out)
-	c.SetArgs([]string{command, "--kubeconfig", kubeconfig, "-n", w.NS})
+	c.SetArgs(append(strings.Fields(command), "--kubeconfig", kubeconfig, "-n", w.NS))
 	err := c.ExecuteContext(t.Context())
 	return out.String(), err
 }
@@ -122,7 +122,7 @@ func TestEveryViewOfANetworkHasTheSameVerdict(t *testing.T) {
 			require.NotEmpty(t, missing, "every validator has signed, but Ready reports: %s\n%s", ready.Message, e.log)
 			return errors.New(missing)
 		})
-		out, _ := rollcall(t, "doctor") // it also finds that Rollcall is not installed
+		out, _ := rollcall(t, "doctor --verbose") // it also finds that Rollcall is not installed
 		require.Regexp(t, `consensus +ok`, out)
 	})
 
@@ -149,7 +149,7 @@ func TestEveryViewOfANetworkHasTheSameVerdict(t *testing.T) {
 		require.Equal(t, version, w.network(t).ResourceVersion, "the halt is recorded once")
 
 		require.Regexp(t, `(?s)^The chain is halted.*Ready +False: the chain is halted at height`, status(t))
-		out, err := rollcall(t, "doctor")
+		out, err := rollcall(t, "doctor --verbose")
 		require.Error(t, err)
 		require.Regexp(t, `consensus +failed +the chain is halted`, out)
 		require.Regexp(t, `nodes' RPC +failed +validator-2 does not respond on port`, out)

@@ -46,7 +46,7 @@ func (c cluster) ok(input string, args ...string) {
 
 func (c cluster) doctor(namespace string) (string, fault.Code) {
 	c.t.Helper()
-	return c.plugin("-n", namespace, "doctor")
+	return c.plugin("-n", namespace, "doctor", "--verbose")
 }
 
 // plugin returns the standard output and the exit code of a command of kubectl rollcall.
@@ -71,7 +71,7 @@ func (c cluster) says(namespace string, lines ...string) {
 func (c cluster) saysTo(flags []string, lines ...string) {
 	c.t.Helper()
 	require.EventuallyWithT(c.t, func(t *assert.CollectT) {
-		out, _ := c.plugin(append([]string{"doctor"}, flags...)...)
+		out, _ := c.plugin(append([]string{"doctor", "--verbose"}, flags...)...)
 		for _, l := range lines {
 			assert.Regexp(t, l, out)
 		}

@@ -235,7 +235,7 @@ spec:
 func (f *fleet) doctorFinds(t *testing.T, pattern string) (text string) {
 	t.Helper()
 	require.NoError(t, wait.PollUntilContextTimeout(t.Context(), 200*time.Millisecond, time.Minute, true, func(context.Context) (bool, error) {
-		text = f.run(t, "doctor")
+		text = f.run(t, "doctor --verbose")
 		return regexp.MatchString(pattern, text)
 	}), pattern)
 	return text

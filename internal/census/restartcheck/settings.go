@@ -144,7 +144,7 @@ func failureSinceEdit(pod *corev1.Pod, configMap *corev1.ConfigMap) *corev1.Cont
 		return nil
 	}
 	if exit.ExitCode == nodeapi.ExitCodeBadSettings {
-		if settings, _ := nodepod.SettingsConfigMap(pod.Spec, workload.NodeContainer(pod)); settings != configMap.Name {
+		if !slices.ContainsFunc(slices.Collect(maps.Keys(configMap.Data)), nodeapi.IsSetting) {
 			return nil
 		}
 	} else if workload.IsReady(pod) {
@@ -179,22 +179,13 @@ func hasOtherFiles(configMap *corev1.ConfigMap) bool {
 	return len(configMap.BinaryData) > 0
 }
 
-// configMapsOf returns the ConfigMaps that a node's container and the init containers use. It ignores sidecars, which
-// may reload their settings without a restart.
+// configMapsOf returns the ConfigMaps that a node loads at its start.
 func (c Checker) configMapsOf(ctx context.Context, ordinal int) []string {
 	pod, err := c.PodFromRevision(ctx, ordinal, c.NodeStates.ByOrdinal[ordinal].PodRevision)
 	if err != nil {
 		return nil
 	}
-	used := corev1.PodSpec{Containers: append(slices.Clone(pod.Spec.InitContainers), workload.NodeContainer(pod))}
-	for _, container := range used.Containers {
-		for _, v := range pod.Spec.Volumes {
-			if slices.ContainsFunc(container.VolumeMounts, func(m corev1.VolumeMount) bool { return m.Name == v.Name }) {
-				used.Volumes = append(used.Volumes, v)
-			}
-		}
-	}
-	return workload.ReferencedNames(&used, workload.KindConfigMap)
+	return workload.NodeConfigMaps(pod)
 }
 
 // readEditedConfigMap returns nil if the ConfigMap cannot be read, or has the content with which the nodes were seen to work, as after a rollback.

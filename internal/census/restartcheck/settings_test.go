@@ -89,7 +89,9 @@ func TestSettingsWithWhichANodeHasFailedAreNotSpread(t *testing.T) {
 		}
 		c.NodeStates.ByOrdinal = map[int]workload.NodeState{0: healthy, 1: failed}
 		edit := metav1.ManagedFieldsEntry{Manager: "kubectl", Time: new(metav1.Unix(200, 0)), FieldsV1: metav1.NewFieldsV1(`{"f:data":{"f:app.toml":{}}}`)}
-		require.NoError(t, client.Tracker().Add(&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "gone", ManagedFields: []metav1.ManagedFieldsEntry{edit}}}))
+		settings := &corev1.ConfigMap{Data: map[string]string{"app.toml": "a = 2"}}
+		settings.Name, settings.ManagedFields = "gone", []metav1.ManagedFieldsEntry{edit}
+		require.NoError(t, client.Tracker().Add(settings))
 		client.PrependProxyReactor("pods", func(clienttesting.Action) (bool, rest.ResponseWrapper, error) { return true, fakeNodeResponse(""), nil })
 
 		stale := c.StaleSettings(t.Context())

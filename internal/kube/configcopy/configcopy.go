@@ -33,16 +33,15 @@ func WorkingName(name string) string { return name + ".rollcall-working" }
 // RejectedName returns the name of the ConfigMap that has the content which the last rollback has replaced.
 func RejectedName(name string) string { return name + ".rollcall-rejected" }
 
-// Names returns the ConfigMaps of a pod that a rollback restores. It leaves out those of rollcall-node: a genesis does
+// Names returns the ConfigMaps of a listed pod that a rollback restores. It leaves out those of rollcall-node: a genesis does
 // not change, and the wrapper returns to its previous settings by itself.
 func Names(pod *corev1.Pod) []string {
 	if pod == nil {
 		return nil
 	}
 	names := workload.ReferencedNames(&pod.Spec, workload.KindConfigMap)
-	if node := workload.NodeContainer(pod); nodepod.UsesWrapper(node) {
-		settings, _ := nodepod.SettingsConfigMap(pod.Spec, node) // empty if it mounts none
-		names = slices.DeleteFunc(names, func(name string) bool { return name == settings || name == nodeapi.GenesisConfigMap })
+	if nodepod.UsesWrapper(workload.NodeContainer(pod)) {
+		names = slices.DeleteFunc(names, func(name string) bool { return name == nodeapi.SettingsConfigMap || name == nodeapi.GenesisConfigMap })
 	}
 	return names
 }

@@ -12,22 +12,28 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	applycorev1 "k8s.io/client-go/applyconfigurations/core/v1"
 
+	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/configcopy"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/test/kubetest"
 )
 
 func TestMain(m *testing.M) { os.Exit(kubetest.Main(m)) }
 
-// podStartedAt returns a pod that mounts ConfigMap node. No kubelet runs here, so the pod is not stored.
-func podStartedAt(at time.Time) *corev1.Pod {
-	source := &corev1.ConfigMapVolumeSource{LocalObjectReference: corev1.LocalObjectReference{Name: "node"}}
-	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{CreationTimestamp: metav1.NewTime(at)},
-		Spec: corev1.PodSpec{
-			Containers: []corev1.Container{{Name: "node"}},
-			Volumes:    []corev1.Volume{{Name: "node", VolumeSource: corev1.VolumeSource{ConfigMap: source}}},
-		},
+// listedPod creates a pod that loads ConfigMap node, and returns it as the steps see it.
+func listedPod(t *testing.T, clients *kube.Clients) (listed *corev1.Pod) {
+	t.Helper()
+	variablesOf := func(name string) []corev1.EnvFromSource {
+		return []corev1.EnvFromSource{{ConfigMapRef: &corev1.ConfigMapEnvSource{LocalObjectReference: corev1.LocalObjectReference{Name: name}}}}
 	}
+	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "validator-0"}, Spec: corev1.PodSpec{Containers: []corev1.Container{
+		{Name: "node", Image: "chain", EnvFrom: variablesOf("node")}, {Name: "exporter", Image: "exporter", EnvFrom: variablesOf("exporter")},
+	}}}
+	_, err := clients.Kube.CoreV1().Pods(clients.Namespace).Create(t.Context(), pod, metav1.CreateOptions{})
+	require.NoError(t, err)
+	require.NoError(t, workload.EachPod(t.Context(), clients, "", func(pod *corev1.Pod) { listed = pod }))
+	require.Equal(t, []string{"node"}, configcopy.Names(listed))
+	return listed
 }
 
 func TestARollbackRestoresWhatTheNodesHaveLoaded(t *testing.T) {
@@ -51,7 +57,9 @@ func TestARollbackRestoresWhatTheNodesHaveLoaded(t *testing.T) {
 		require.NoError(t, err)
 		return names
 	}
-	earlier, later := podStartedAt(time.Now().Add(-time.Hour)), podStartedAt(time.Now().Add(time.Hour))
+	earlier := listedPod(t, clients)
+	later := earlier.DeepCopy()
+	earlier.CreationTimestamp.Time, later.CreationTimestamp.Time = time.Now().Add(-time.Hour), time.Now().Add(time.Hour)
 	good, bad := map[string]string{"flags": "--pruning", "old": "x"}, map[string]string{"flags": "--prunning", "new": "y"}
 
 	apply(good)

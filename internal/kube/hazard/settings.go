@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/rollcall-dev/rollcall/internal/kube/script"
+	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -28,10 +29,6 @@ type settingSource struct {
 	// The origin of the text: either container is set, or configMap and entry are.
 	container, configMap, entry string
 }
-
-// chainSettingsConfigMap is the ConfigMap from which rollcall-node, Rollcall's wrapper for the chain binary, reads its
-// settings.
-const chainSettingsConfigMap = "chain-settings"
 
 // configMapsOf returns the names of the ConfigMaps that may hold settings of a pod's chain node.
 func configMapsOf(pod *corev1.Pod) []string {
@@ -100,7 +97,7 @@ func (s *search) configMap(ctx context.Context, name string) map[string]string {
 	}
 	api := s.clients.Kube.CoreV1().ConfigMaps(s.clients.Namespace)
 	object, err := api.Get(ctx, name, metav1.GetOptions{})
-	if apierrors.IsForbidden(err) && name == chainSettingsConfigMap {
+	if apierrors.IsForbidden(err) && name == nodeapi.SettingsConfigMap {
 		// Rollcall's Role always permits patching this ConfigMap, even where it does not permit reading it. The dry run
 		// of an empty patch changes nothing and returns the object.
 		object, err = api.Patch(ctx, name, types.MergePatchType, []byte("{}"), metav1.PatchOptions{

@@ -29,9 +29,9 @@ func forEachPage(list func(metav1.ListOptions) (next string, err error)) error {
 }
 
 // EachPod calls visit for each pod that matches a selector, including terminating pods. To save memory, each spec is
-// reduced by trimPodSpec, and pods with equal containers share one slice.
+// reduced by trimPodSpec, and pods with equal containers and volumes share those slices.
 func EachPod(ctx context.Context, clients *kube.Clients, selector string, visit func(*corev1.Pod)) error {
-	var previous []corev1.Container
+	var previous corev1.PodSpec
 	return forEachPage(func(options metav1.ListOptions) (string, error) {
 		options.LabelSelector = selector
 		page, err := clients.Kube.CoreV1().Pods(clients.Namespace).List(ctx, options)
@@ -52,10 +52,10 @@ func EachPod(ctx context.Context, clients *kube.Clients, selector string, visit 
 				p.Annotations = maps.Clone(p.Annotations)
 				delete(p.Annotations, defaultContainerAnnotation)
 			}
-			if reflect.DeepEqual(p.Spec.Containers, previous) {
-				p.Spec.Containers = previous
+			if reflect.DeepEqual(p.Spec.Containers, previous.Containers) && reflect.DeepEqual(p.Spec.Volumes, previous.Volumes) {
+				p.Spec.Containers, p.Spec.Volumes = previous.Containers, previous.Volumes
 			}
-			previous = p.Spec.Containers
+			previous = p.Spec
 			visit(&p)
 		}
 		return page.Continue, nil
@@ -82,7 +82,7 @@ func (list podList) prefetch() podList {
 
 // trimPodSpec returns the parts of a pod's spec that Rollcall needs: its Kubernetes node, grace period, pull secrets and
 // containers. The chain node's container comes first. Another container is kept only if its image or pull policy
-// differs from the chain node's, and only with its name, image and pull policy.
+// differs from the chain node's, and only with its name, image and pull policy. The only volumes are one for each of NodeConfigMaps.
 func trimPodSpec(pod *corev1.Pod) corev1.PodSpec {
 	node := NodeContainer(pod)
 	containers := []corev1.Container{{
@@ -94,9 +94,14 @@ func trimPodSpec(pod *corev1.Pod) corev1.PodSpec {
 			containers = append(containers, corev1.Container{Name: c.Name, Image: c.Image, ImagePullPolicy: c.ImagePullPolicy})
 		}
 	}
+	var volumes []corev1.Volume
+	for _, name := range NodeConfigMaps(pod) {
+		source := &corev1.ConfigMapVolumeSource{LocalObjectReference: corev1.LocalObjectReference{Name: name}}
+		volumes = append(volumes, corev1.Volume{VolumeSource: corev1.VolumeSource{ConfigMap: source}})
+	}
 	return corev1.PodSpec{
 		NodeName: pod.Spec.NodeName, TerminationGracePeriodSeconds: pod.Spec.TerminationGracePeriodSeconds,
-		ImagePullSecrets: pod.Spec.ImagePullSecrets, Containers: containers,
+		ImagePullSecrets: pod.Spec.ImagePullSecrets, Containers: containers, Volumes: volumes,
 	}
 }
 

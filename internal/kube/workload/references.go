@@ -101,5 +101,20 @@ func ReferencedNames(pod *corev1.PodSpec, kind string) (names []string) {
 	return slices.Compact(names)
 }
 
+// NodeConfigMaps returns the ConfigMaps that a pod's node container and its init containers use. It ignores sidecars, which
+// may reload their settings without a restart. For a listed pod, use ReferencedNames: it has only these.
+func NodeConfigMaps(pod *corev1.Pod) []string {
+	starters := slices.DeleteFunc(slices.Clone(pod.Spec.InitContainers), func(c corev1.Container) bool { return c.RestartPolicy != nil })
+	used := corev1.PodSpec{Containers: append(starters, NodeContainer(pod))}
+	for _, container := range used.Containers {
+		for _, v := range pod.Spec.Volumes {
+			if slices.ContainsFunc(container.VolumeMounts, func(m corev1.VolumeMount) bool { return m.Name == v.Name }) {
+				used.Volumes = append(used.Volumes, v)
+			}
+		}
+	}
+	return ReferencedNames(&used, KindConfigMap)
+}
+
 // SecretsOf returns the names of the Secrets that a pod references.
 func SecretsOf(pod corev1.PodSpec) []string { return ReferencedNames(&pod, KindSecret) }

@@ -24,12 +24,6 @@ import (
 // This file plans the pods of candidates, which are new validators that a later scale-up will stake. It mounts the candidates' keys in their
 // future pods, and adds the candidates to the peers of the other chain nodes.
 
-// The names of the ConfigMaps in a manifest that "kubectl rollcall new devnet" or "new node" has generated.
-const (
-	genesisConfigMap  = "chain-genesis"
-	settingsConfigMap = "chain-settings"
-)
-
 // planPods plans the peers and the key mounts. If the validators do not share one StatefulSet, and another tool installs their workloads, it
 // asks the user to install each missing workload.
 func (p *Plan) planPods(ctx context.Context) error {
@@ -60,14 +54,14 @@ func (p *Plan) planPeers(ctx context.Context) error {
 		return err
 	}
 	mounted := workload.ReferencedNames(&statefulSet.Spec.Template.Spec, workload.KindConfigMap)
-	p.fromGeneratedManifest = slices.Contains(mounted, genesisConfigMap) && slices.Contains(mounted, settingsConfigMap)
+	p.fromGeneratedManifest = slices.Contains(mounted, nodeapi.GenesisConfigMap) && slices.Contains(mounted, nodeapi.SettingsConfigMap)
 	if !p.fromGeneratedManifest {
 		return nil
 	}
 	configMaps := clients.Kube.CoreV1().ConfigMaps(clients.Namespace)
-	settings, err := configMaps.Get(ctx, settingsConfigMap, metav1.GetOptions{})
+	settings, err := configMaps.Get(ctx, nodeapi.SettingsConfigMap, metav1.GetOptions{})
 	if err != nil {
-		return kube.WrapAPIError(err, "get", "configmaps", clients.Namespace, settingsConfigMap)
+		return kube.WrapAPIError(err, "get", "configmaps", clients.Namespace, nodeapi.SettingsConfigMap)
 	}
 	for _, v := range p.Validators {
 		entry, peer := nodeapi.PeerEntry(v.Name), v.PeerAddress(p.layout.PodName(v.Ordinal)+"."+statefulSet.Spec.ServiceName)
@@ -78,11 +72,11 @@ func (p *Plan) planPeers(ctx context.Context) error {
 		p.addEffect(func(ctx context.Context) error {
 			patch, err := json.Marshal(map[string]map[string]string{"data": {entry: peer}})
 			if err == nil {
-				_, err = configMaps.Patch(ctx, settingsConfigMap, types.MergePatchType,
+				_, err = configMaps.Patch(ctx, nodeapi.SettingsConfigMap, types.MergePatchType,
 					patch, metav1.PatchOptions{FieldManager: fieldmanager.RollcallName})
 			}
-			return kube.WrapAPIError(err, "patch", "configmaps", clients.Namespace, settingsConfigMap)
-		}, fmt.Sprintf("add %s to the peers in ConfigMap %s", v.Name, settingsConfigMap))
+			return kube.WrapAPIError(err, "patch", "configmaps", clients.Namespace, nodeapi.SettingsConfigMap)
+		}, fmt.Sprintf("add %s to the peers in ConfigMap %s", v.Name, nodeapi.SettingsConfigMap))
 	}
 	return nil
 }

@@ -192,7 +192,7 @@ func (e *examination) checkClaims(ctx context.Context, sets map[string]*appsv1.S
 	checksBefore, claimCount := len(e.checks), 0
 	for _, ordinal := range roster.WithoutFollowers(slices.Sorted(maps.Keys(pods))) {
 		core := e.clientsOf(ordinal).Kube.CoreV1()
-		pod, err := core.Pods(e.network.Namespace).Get(ctx, pods[ordinal].Name, metav1.GetOptions{}) // the listed pods omit their volumes
+		pod, err := core.Pods(e.network.Namespace).Get(ctx, pods[ordinal].Name, metav1.GetOptions{}) // the listed pods omit their claims
 		if err != nil {
 			e.report(claimsCheck, Unknown, "cannot read pod %s: %v", pods[ordinal].Name, err)
 			return

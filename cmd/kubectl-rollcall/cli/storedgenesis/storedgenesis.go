@@ -17,9 +17,6 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 )
 
-// settingsConfigMap is the ConfigMap with the user's settings, which include the overrides for the genesis.
-const settingsConfigMap = "chain-settings"
-
 // State describes the stored genesis, and the pods that have generated it.
 type State struct {
 	// Pods are the pods of the genesis Jobs, oldest first. Kubernetes deletes them ten minutes after they end.
@@ -45,7 +42,7 @@ func Read(ctx context.Context, clients *kube.Clients, networkName string) (state
 		return state
 	}
 	state.StoredAt = stored.CreationTimestamp.Time
-	if settings, err := core.ConfigMaps(clients.Namespace).Get(ctx, settingsConfigMap, metav1.GetOptions{}); err == nil {
+	if settings, err := core.ConfigMaps(clients.Namespace).Get(ctx, nodeapi.SettingsConfigMap, metav1.GetOptions{}); err == nil {
 		state.ChangedInputs = genesis.InputsOf([]byte(settings.Data[nodeapi.GenesisEntry]), state.environment()).EditsSince(stored.Data)
 	}
 	return state
