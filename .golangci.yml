@@ -51,21 +51,22 @@ linters:
           deny:
             - {pkg: github.com/rollcall-dev/rollcall/internal/, desc: the API has no dependencies}
         chain:
-          files: ["${config-path}/internal/**", "!${config-path}/internal/{chain,roster,kube,census,state,plan,step,adopt,board,bootstrap,rbac,runs,wrapper}/**", "!$test"]
+          files: ["${config-path}/internal/**", "!${config-path}/internal/{chain,roster,kube,census,checkup,state,plan,step,adopt,board,bootstrap,rbac,runs,wrapper}/**", "!$test"]
           deny:
             - {pkg: github.com/rollcall-dev/rollcall/internal/chain, desc: a higher layer}
         roster:
-          files: ["${config-path}/internal/**", "!${config-path}/internal/{roster,kube,census,state,plan,step,adopt,board,bootstrap,rbac,runs,wrapper}/**", "!$test"]
+          files: ["${config-path}/internal/**", "!${config-path}/internal/{roster,kube,census,checkup,state,plan,step,adopt,board,bootstrap,rbac,runs,wrapper}/**", "!$test"]
           deny:
             - {pkg: github.com/rollcall-dev/rollcall/internal/roster, desc: a higher layer}
         kube:
-          files: ["${config-path}/internal/**", "!${config-path}/internal/{kube,census,state,plan,step,adopt,board,bootstrap,rbac,runs,wrapper}/**", "!$test"]
+          files: ["${config-path}/internal/**", "!${config-path}/internal/{kube,census,checkup,state,plan,step,adopt,board,bootstrap,rbac,runs,wrapper}/**", "!$test"]
           deny:
             - {pkg: github.com/rollcall-dev/rollcall/internal/kube, desc: a higher layer}
         census:
-          files: ["${config-path}/internal/**", "!${config-path}/internal/{census,state,plan,step,adopt,board,bootstrap,rbac,runs,wrapper}/**", "!$test"]
+          files: ["${config-path}/internal/**", "!${config-path}/internal/{census,checkup,state,plan,step,adopt,board,bootstrap,rbac,runs,wrapper}/**", "!$test"]
           deny:
             - {pkg: github.com/rollcall-dev/rollcall/internal/census, desc: a higher layer}
+            - {pkg: github.com/rollcall-dev/rollcall/internal/checkup, desc: a higher layer}
         state:
           files: ["${config-path}/internal/**", "!${config-path}/internal/{state,plan,step,adopt,board,bootstrap,rbac,runs,wrapper}/**", "!$test"]
           deny:

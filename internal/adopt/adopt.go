@@ -19,10 +19,10 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/kube"
-	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
@@ -126,14 +126,14 @@ type adoption struct {
 	sharedSet   *appsv1.StatefulSet
 	newServices []*corev1.Service
 	newSecrets  []*corev1.Secret
-	hazards     []Hazard
+	hazards     []diag.Finding
 	edits       []string // describes the changes to the network, other than new validators
 	otherChains []*node  // nodes that are left out because they run another chain
 
 	workloads       *workload.NodeStates // the pods and workloads of the proposed network
 	checker         restartcheck.Checker
-	needsInspection bool          // some pod does not show where its node keeps the data
-	recoveryHazards hazard.Report // what would hinder an upgrade or a recovery
+	needsInspection bool           // some pod does not show where its node keeps the data
+	recoveryHazards []diag.Finding // what would hinder an upgrade or a recovery
 	totalPower      int64
 	protections
 }

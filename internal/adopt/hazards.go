@@ -1,6 +1,7 @@
 package adopt
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -11,19 +12,14 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
+	"github.com/rollcall-dev/rollcall/internal/checkup"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
-	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// Hazard is a risk that the adoption does not remove, such as a setting that could make a validator double-sign. The user sees the hazards
-// before confirming the adoption.
-type Hazard = hazard.Finding
-
+// warn records a hazard: a risk that the adoption does not remove. The user sees the hazards before confirming the adoption.
 func (a *adoption) warn(message string, fix remedy.Advice) {
-	if h := (Hazard{Message: message, Advice: fix}); !slices.Contains(a.hazards, h) {
-		a.hazards = append(a.hazards, h)
-	}
+	a.hazards = diag.AppendUnique(a.hazards, diag.Finding{Severity: diag.Warning, Message: message, Advice: fix})
 }
 
 func (a *adoption) findHazards(ctx context.Context) error {
@@ -36,17 +32,12 @@ func (a *adoption) findHazards(ctx context.Context) error {
 	}
 	a.checkFollowers()
 	for _, chainNode := range a.validatorNodes() {
-		if chainNode.isFuturePod {
-			continue
-		}
-		a.checkWorkload(chainNode)
-		if err := a.checkVolumeClaims(ctx, chainNode); err != nil {
-			return err
+		if !chainNode.isFuturePod {
+			a.checkWorkload(chainNode)
 		}
 	}
 	a.checkSharedSet()
-	a.checkRecoveryHazards(ctx)
-	a.checkRestarts(ctx)
+	a.checkSettings(ctx)
 	for _, chainNode := range a.nodesWithRole(Validator) {
 		if chainNode.stakingRecord.Status != chain.Bonded {
 			a.warn(fmt.Sprintf("%s is %s, so it does not sign and verify fails", chainNode.name, chainNode.stakingRecord.Status),
@@ -59,33 +50,21 @@ func (a *adoption) findHazards(ctx context.Context) error {
 	return nil
 }
 
-// checkRecoveryHazards reports what would hinder an upgrade or a recovery.
-func (a *adoption) checkRecoveryHazards(ctx context.Context) {
-	report, err := hazard.FindInNetwork(ctx, a.clients, a.network, a.workloads)
-	if err != nil {
-		report.Unchecked = append(report.Unchecked, Hazard{Message: step.ErrorLine(err)})
+// checkSettings runs the checks of doctor on the workloads. It omits their update strategies, which the adoption changes.
+func (a *adoption) checkSettings(ctx context.Context) {
+	snapshot := checkup.Snapshot{Checker: a.checker, Desired: a.workloads.ExpectedValidators()}
+	a.recoveryHazards = checkup.UpgradeHazards(ctx, snapshot)
+	for _, f := range diag.AtLeast(diag.Unknown, slices.Concat(checkup.VolumeClaims(ctx, snapshot), a.recoveryHazards)) {
+		a.warn(f.Message, cmp.Or(f.Advice, remedy.New("after the adoption, run as an administrator of the namespace: %s", remedy.Doctor())))
 	}
-	a.recoveryHazards = report
-	for _, finding := range report.Findings {
-		a.warn(finding.Message, finding.Advice)
-	}
-	for _, finding := range report.Unchecked {
-		a.warn(finding.Message, remedy.New("after the adoption, run as an administrator of the namespace: %s", remedy.Doctor()))
-	}
-}
-
-// checkRestarts runs the checks that precede every restart, and warns about each node that might not start again.
-func (a *adoption) checkRestarts(ctx context.Context) {
-	workloads := a.workloads
 	a.needsInspection = a.checker.AnyNeedsInspection(ctx)
-	if workloads.IsCosmovisorUncertain(workloads.ExpectedValidators()) {
+	if a.workloads.IsCosmovisorUncertain(snapshot.Desired) {
 		a.warn("a node sets DAEMON_NAME, but its command does not show Cosmovisor, so an upgrade without a new image raises an alert",
 			remedy.Text("if a script starts Cosmovisor, set spec.workload.cosmovisor to true after the adoption"))
 	}
-	for _, result := range a.checker.Report(ctx, restartcheck.PossibleRestarts(workloads, workloads.ExpectedNodes())) {
-		// "kubectl rollcall doctor" lists the other inconclusive checks.
-		if result.Verdict >= restartcheck.Warning || result.NeedsInspection {
-			a.warn(result.Text(), result.Advice)
+	for _, f := range checkup.Restarts(ctx, snapshot) {
+		if f.Severity >= diag.Warning || f.Reason == restartcheck.ReasonInspectionDue { // doctor lists the other inconclusive checks
+			a.warn(f.Text().String(), f.Advice)
 		}
 	}
 }
@@ -93,7 +72,7 @@ func (a *adoption) checkRestarts(ctx context.Context) {
 // checkWorkload warns about a workload that could make a validator double-sign, or that exposes its consensus key.
 func (a *adoption) checkWorkload(chainNode *node) {
 	ordinal, _ := a.workloads.Layout.Ordinal(chainNode.name)
-	// checkRestarts covers the Deployments that Rollcall restarts. This check is for a Deployment that Rollcall only observes.
+	// checkSettings covers the Deployments that Rollcall restarts. This check is for a Deployment that Rollcall only observes.
 	deployment := chainNode.deployment
 	if deployment != nil && a.workloads.Layout.IsWatchOnly(ordinal) && deployment.Spec.Strategy.Type != appsv1.RecreateDeploymentStrategyType {
 		a.warn(fmt.Sprintf("Deployment %s may start a new pod before the old pod stops, and the two would double-sign", deployment.Name),
@@ -107,24 +86,6 @@ func (a *adoption) checkWorkload(chainNode *node) {
 		a.warn(fmt.Sprintf("ConfigMap %s holds a private consensus key, which every user with the view role can read", name),
 			remedy.Text("move the key to a Secret"))
 	}
-}
-
-// checkVolumeClaims warns about each PersistentVolumeClaim of the node that is at risk of being deleted.
-func (a *adoption) checkVolumeClaims(ctx context.Context, chainNode *node) error {
-	for _, volume := range chainNode.pod.Spec.Volumes {
-		if volume.PersistentVolumeClaim == nil {
-			continue
-		}
-		name := volume.PersistentVolumeClaim.ClaimName
-		claim, err := a.clients.ForCluster(chainNode.cluster).Kube.CoreV1().PersistentVolumeClaims(a.namespace).Get(ctx, name, metav1.GetOptions{})
-		if err != nil {
-			return explainAPIError(err, "get", "persistentvolumeclaims", a.namespace, name)
-		}
-		if f, found := hazard.FindVolumeDeletionRisk(claim, chainNode.statefulSet); found {
-			a.warn(f.Message, f.Advice)
-		}
-	}
-	return nil
 }
 
 // checkSharedSet adds the warnings that apply if all validators share one StatefulSet. Rollcall then controls that StatefulSet's replicas.

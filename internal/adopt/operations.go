@@ -8,6 +8,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census/capability"
 	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
+	"github.com/rollcall-dev/rollcall/internal/diag"
+	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
@@ -15,7 +17,7 @@ import (
 // Operations predicts whether three operations will work on a chain node after the adoption: a rolling restart (Roll), an upgrade, and a
 // replacement of the chain data (Resync).
 type Operations struct {
-	Roll, Upgrade, Resync capability.Prediction
+	Roll, Upgrade, Resync diag.Finding
 	// ResyncByJob is true if a resync would run in a Job. It then needs a snapshot archive, and the permission to create the Job.
 	ResyncByJob bool
 }
@@ -52,19 +54,19 @@ func (a *adoption) predictOperations(ctx context.Context) error {
 	}
 	// An upgrade must include all nodes. So if one validator with voting power cannot be upgraded, or if the chain could not resume
 	// after a restart, the upgrade is unsupported for every node.
-	var obstacle capability.Prediction
+	var obstacle diag.Finding
 	for _, chainNode := range a.validatorNodes() {
-		if chainNode.operations != nil && chainNode.operations.Upgrade.Support == capability.Unsupported && chainNode.status.VotingPower > 0 {
+		if chainNode.operations != nil && chainNode.operations.Upgrade.Severity == diag.Failed && chainNode.status.VotingPower > 0 {
 			obstacle = chainNode.operations.Upgrade
-			obstacle.Reason = "an upgrade must include validator " + chainNode.name
+			obstacle.Message = "an upgrade must include validator " + chainNode.name
 		}
 	}
 	const useLatestPodTemplate = false
-	if finding, found := a.recoveryHazards.FirstRestartBlocker(useLatestPodTemplate); found {
-		obstacle = capability.Prediction{Support: capability.Unsupported, Reason: finding.Message, Advice: finding.Advice}
+	if finding, found := hazard.FirstRestartBlocker(a.recoveryHazards, useLatestPodTemplate); found {
+		obstacle = finding
 	}
 	for _, chainNode := range a.managedNodes() {
-		if chainNode.operations != nil && chainNode.operations.Upgrade.Support == capability.Supported && obstacle.Reason != "" {
+		if chainNode.operations != nil && chainNode.operations.Upgrade.Severity == diag.OK && obstacle.Message != "" {
 			chainNode.operations.Upgrade = obstacle
 		}
 	}
@@ -75,14 +77,14 @@ func (a *adoption) predictOperations(ctx context.Context) error {
 func (a *adoption) operationsOf(ctx context.Context, chainNode *node) *Operations {
 	ordinal, _ := a.workloads.Layout.Ordinal(chainNode.name)
 	if reason, fix := a.reasonWatchOnly(chainNode); reason != "" && a.workloads.Layout.IsWatchOnly(ordinal) {
-		unsupported := capability.Prediction{Support: capability.Unsupported, Reason: reason, Advice: fix}
+		unsupported := diag.Finding{Severity: diag.Failed, Message: reason, Advice: fix}
 		return &Operations{Roll: unsupported, Upgrade: unsupported, Resync: unsupported}
 	}
 	operations := &Operations{Roll: capability.PredictRoll(ctx, a.checker, ordinal), Upgrade: capability.PredictUpgrade(ctx, a.checker, ordinal)}
 	operations.Resync, operations.ResyncByJob = capability.PredictResync(ctx, a.checker, ordinal)
-	if chainNode.role == Follower && operations.Upgrade.Support == capability.Supported && a.imageDiffers(chainNode, workload.Repository) {
-		operations.Upgrade = capability.Prediction{
-			Support: capability.Unsupported, Reason: chainNode.image() + " is not from the repository of a validator's image",
+	if chainNode.role == Follower && operations.Upgrade.Severity == diag.OK && a.imageDiffers(chainNode, workload.Repository) {
+		operations.Upgrade = diag.Finding{
+			Severity: diag.Failed, Message: chainNode.image() + " is not from the repository of a validator's image",
 			Advice: remedy.Text("run the validators' image, or upgrade the node with its own tool"),
 		}
 	}
@@ -90,9 +92,10 @@ func (a *adoption) operationsOf(ctx context.Context, chainNode *node) *Operation
 	// several nodes behind one remote signer keeps signing while one of those nodes restarts.
 	power := quorum.Power{Total: a.totalPower, Live: a.totalPower}
 	if len(chainNode.signerGroup) == 0 && !power.KeepsQuorumIfStopped(chainNode.status.VotingPower) {
-		for _, prediction := range []*capability.Prediction{&operations.Roll, &operations.Resync} {
-			if prediction.Reason == "" {
-				prediction.Reason = "the validator has a third of the voting power or more, so blocks pause while it restarts"
+		for _, prediction := range []*diag.Finding{&operations.Roll, &operations.Resync} {
+			if prediction.Message == "" {
+				prediction.Severity = diag.Warning
+				prediction.Message = "the validator has a third of the voting power or more, so blocks pause while it restarts"
 				prediction.Advice = remedy.Text("add --allow-pause to the operation")
 			}
 		}

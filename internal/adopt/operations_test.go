@@ -1,7 +1,6 @@
 package adopt
 
 import (
-	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -19,10 +19,10 @@ import (
 
 // answersOf returns the answers for roll, upgrade and resync, by node.
 func answersOf(p *Proposal) map[string]string {
-	all := map[string]string{}
+	all, answers := map[string]string{}, map[diag.Severity]string{diag.OK: "yes", diag.Warning: "yes", diag.Failed: "no", diag.Unknown: "unknown"}
 	for _, v := range p.Nodes {
 		if o := v.Operations; o != nil {
-			all[v.Name] = fmt.Sprintf("%s/%s/%s", o.Roll.Support, o.Upgrade.Support, o.Resync.Support)
+			all[v.Name] = answers[o.Roll.Severity] + "/" + answers[o.Upgrade.Severity] + "/" + answers[o.Resync.Severity]
 		}
 	}
 	return all

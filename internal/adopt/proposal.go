@@ -21,6 +21,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
 	"github.com/rollcall-dev/rollcall/internal/kube"
@@ -51,7 +52,7 @@ type Node struct {
 type Proposal struct {
 	Height  int64
 	Nodes   []Node
-	Hazards []Hazard
+	Hazards []diag.Finding
 	// OtherChains lists the pods that are left out because they run another chain, by chain ID.
 	OtherChains map[string][]string
 	// Network is the ValidatorNetwork after the adoption.

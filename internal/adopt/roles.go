@@ -106,11 +106,6 @@ func (a *adoption) dropNodesOf(ctx context.Context, n *v1alpha1.ValidatorNetwork
 	return nil
 }
 
-// CanExtend reports whether chain nodes can be adopted into an existing network with this chain adapter.
-func CanExtend(c v1alpha1.ChainSpec) bool {
-	return c.Adapter == cosmosAdapter || adapters.IsConsensusOnly(c)
-}
-
 // chooseNetwork sets the network's name. networksOfChain are the existing networks with the nodes' chain ID.
 func (a *adoption) chooseNetwork(networksOfChain []*v1alpha1.ValidatorNetwork) error {
 	switch {
@@ -132,7 +127,7 @@ func (a *adoption) chooseNetwork(networksOfChain []*v1alpha1.ValidatorNetwork) e
 	case !slices.Contains(networksOfChain, n):
 		return fault.New(fault.Config, "ValidatorNetwork %s manages chain %s, not %s", n.Name, n.Spec.Chain.ChainID, a.chainID()).
 			WithAdvice("add --network with another name")
-	case !CanExtend(n.Spec.Chain):
+	case !adapters.IsAdoptable(n.Spec.Chain):
 		return fault.New(fault.Config, "adopt extends only networks with the cosmos adapter, which %s does not use", n.Name).
 			WithAdvice("add the validators manually: %s", edit.Network(a.existing))
 	case a.Stake != "" || len(a.ChainOptions) > 0:

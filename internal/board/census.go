@@ -4,6 +4,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/census/verdict"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -60,7 +61,7 @@ func (f *Facts) partialCensus() *census.Census {
 // validator's signing state is unchanged, because only a full census can explain a staking state, or a node that fails although its pod
 // is ready. A failing pod normally takes precedence over that finding, because the board has read the pod more recently. The exception
 // is a finding that the node has diverged from the chain.
-func (f *Facts) findProblem(v verdict.Validator) census.Finding {
+func (f *Facts) findProblem(v verdict.Validator) diag.Finding {
 	subject := census.FindingSubject{Network: f.Network, Layout: roster.LayoutOf(f.Network), Ordinal: v.Ordinal, Pod: f.Pods[v.Ordinal]}
 	fromFullCensus := f.FullVerdict.Get(v.Ordinal)
 	stateUnchanged := fromFullCensus.SigningState == v.SigningState
@@ -75,7 +76,7 @@ func (f *Facts) findProblem(v verdict.Validator) census.Finding {
 		return subject.StakeFinding(v.Stake)
 	case podFails:
 		if v.IsSigning() {
-			fromPod.State = census.Degraded
+			fromPod.Severity = diag.Warning
 		}
 		return fromPod
 	case v.SigningState == verdict.NotSigning && f.Pods == nil:
@@ -93,9 +94,9 @@ func (f *Facts) findProblem(v verdict.Validator) census.Finding {
 
 // podFinding returns the problem with the pod of a validator in the active set, if the board has read that pod.
 // podFails is false if no problem is known.
-func (f *Facts) podFinding(subject census.FindingSubject, v verdict.Validator) (_ census.Finding, podFails bool) {
+func (f *Facts) podFinding(subject census.FindingSubject, v verdict.Validator) (_ diag.Finding, podFails bool) {
 	if v.Power == 0 {
-		return census.Finding{}, false
+		return diag.Finding{}, false
 	}
 	if f.NodesInUnreadableClusters.Has(v.Ordinal) {
 		message := "the pod is unknown, because cluster " + f.clusterOf(v.Ordinal) + " cannot be read"

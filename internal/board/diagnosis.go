@@ -87,12 +87,12 @@ func (f *Facts) adviseFromDiagnosis(pageStatus pageState) []Advice {
 	if diagnosis == nil || pageStatus == producing {
 		return nil
 	}
-	if pageStatus != chainHalted && diagnosis.Cause == census.CauseUnknown {
+	if pageStatus != chainHalted && diagnosis.Reason == census.CauseUnknown {
 		return nil
 	}
 	return []Advice{{
 		Title:   "Likely cause",
-		Reason:  capitalize(asSentence(diagnosis.Message)) + " " + capitalize(asSentence(f.CommandContext.Render(diagnosis.Remedy))),
+		Reason:  capitalize(asSentence(diagnosis.Message)) + " " + capitalize(asSentence(f.CommandContext.Render(diagnosis.Advice))),
 		Command: f.CommandContext.Line(diagnosis.Command),
 	}}
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/census/verdict"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/textfile"
 )
@@ -14,7 +15,7 @@ import (
 
 // adviceFor returns the advice for a group of validators, based on their most significant finding.
 func (f *Facts) adviceFor(title string, rows []validatorStatus) Advice {
-	findings := make([]census.Finding, len(rows))
+	findings := make([]diag.Finding, len(rows))
 	for i, row := range rows {
 		findings[i] = row.Finding
 	}
@@ -36,7 +37,7 @@ func (f *Facts) adviceFor(title string, rows []validatorStatus) Advice {
 func (s *signingStatus) adviseProblems(f *Facts) (advice []Advice) {
 	type problem struct {
 		signingState verdict.SigningState
-		reason       census.Reason
+		reason       diag.Reason
 	}
 	groups := map[problem][]validatorStatus{}
 	var failures, warnings []problem

@@ -10,6 +10,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
@@ -18,7 +19,7 @@ import (
 // witness is an extra RPC node that the user lists in spec.chain.witnesses to confirm the chain's state.
 
 // ReasonDiverged is the health reason of a validator whose node has computed a different app hash than the chain.
-const ReasonDiverged Reason = "Diverged"
+const ReasonDiverged diag.Reason = "Diverged"
 
 // ExitedWithWrongAppHash reports whether a pod's node has last exited because of a wrong app hash.
 func ExitedWithWrongAppHash(pod *corev1.Pod) bool {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
@@ -24,60 +25,47 @@ import (
 // node, with the node's pod, RPC status and log. A handover is an operation that moves a consensus key to a remote
 // signer or to another network.
 
-// Cause is the likely cause of a halt.
-type Cause string
-
 // The causes of a halt. Diagnosis.setCause has the message and the advice for most of them.
 const (
-	CauseMissedUpgrade   Cause = "MissedUpgrade"   // the nodes lack the binary for an upgrade
-	CauseHaltHeight      Cause = "HaltHeight"      // the nodes have reached their configured halt height or halt time
-	CauseAppHash         Cause = "AppHashMismatch" // nodes have computed different app hashes
-	CausePreviousHistory Cause = "PreviousHistory" // a node runs on data from before a chain reset
-	CauseBinaryFails     Cause = "BinaryFails"     // the chain binary exits, or cannot execute a block
-	CauseProbeFailed     Cause = "ProbeFailed"     // a failing probe restarts the container
-	CauseOOMKilled       Cause = "OOMKilled"       // the container runs out of memory
-	CauseDiskFull        Cause = "DiskFull"        // a node's disk is full
-	CauseTooLittlePower  Cause = "TooLittlePower"  // too little voting power is online for a quorum
-	CauseNoPeers         Cause = "NoPeers"         // validators have no connected peer
-	CausePeersFailed     Cause = "PeersFailed"     // the validators work, but their sentries or other peers do not
-	CauseStuckRound      Cause = "StuckRound"      // consensus does not leave the prevote step
-	CauseDoubleSignCheck Cause = "DoubleSignCheck" // double_sign_check_height keeps nodes from starting
-	CauseKeyMismatch     Cause = "KeyMismatch"     // a node does not have the key that is staked
-	CauseStartRefused    Cause = "StartRefused"    // rollcall-node refuses to run the chain binary
-	CauseStarting        Cause = "Starting"        // the nodes run, but do not serve RPC yet
-	CauseUnknown         Cause = "Unknown"         // no fault is visible
+	CauseMissedUpgrade   diag.Reason = "MissedUpgrade"   // the nodes lack the binary for an upgrade
+	CauseHaltHeight      diag.Reason = "HaltHeight"      // the nodes have reached their configured halt height or halt time
+	CauseAppHash         diag.Reason = "AppHashMismatch" // nodes have computed different app hashes
+	CausePreviousHistory diag.Reason = "PreviousHistory" // a node runs on data from before a chain reset
+	CauseBinaryFails     diag.Reason = "BinaryFails"     // the chain binary exits, or cannot execute a block
+	CauseProbeFailed     diag.Reason = "ProbeFailed"     // a failing probe restarts the container
+	CauseOOMKilled       diag.Reason = "OOMKilled"       // the container runs out of memory
+	CauseDiskFull        diag.Reason = "DiskFull"        // a node's disk is full
+	CauseTooLittlePower  diag.Reason = "TooLittlePower"  // too little voting power is online for a quorum
+	CauseNoPeers         diag.Reason = "NoPeers"         // validators have no connected peer
+	CausePeersFailed     diag.Reason = "PeersFailed"     // the validators work, but their sentries or other peers do not
+	CauseStuckRound      diag.Reason = "StuckRound"      // consensus does not leave the prevote step
+	CauseDoubleSignCheck diag.Reason = "DoubleSignCheck" // double_sign_check_height keeps nodes from starting
+	CauseKeyMismatch     diag.Reason = "KeyMismatch"     // a node does not have the key that is staked
+	CauseStartRefused    diag.Reason = "StartRefused"    // rollcall-node refuses to run the chain binary
+	CauseStarting        diag.Reason = "Starting"        // the nodes run, but do not serve RPC yet
+	CauseUnknown         diag.Reason = "Unknown"         // no fault is visible
 )
 
 // causeKeyRemoved means that an unfinished handover has removed a validator's key. Any other cause is reported first:
 // if the user repairs the other validators, the chain produces blocks again, and the handover can finish by itself.
-const causeKeyRemoved Cause = "Keyless"
+const causeKeyRemoved diag.Reason = "Keyless"
 
-// Diagnosis explains a halt.
+// Diagnosis is the finding that explains a halt, with the evidence that operations act on. Its Reason is one of the causes.
 type Diagnosis struct {
-	Cause Cause
-	// Message names the cause and the validators that it affects.
-	Message string
-	// Remedy is the advice for the user. Command is an optional command to run as part of that advice.
-	Remedy  remedy.Advice
-	Command remedy.Command
+	diag.Finding
 	// Groups are the nodes with equal state, the most voting power first.
 	Groups []Group
 	Total  int64 // voting power of the consensus set
 	// StuckPods are the pods whose nodes cannot leave the current round; see chain.NodeInspection.
-	StuckPods []types.UID `json:"-"`
+	StuckPods []types.UID
 	// FailedFollowers are the nodes without a stake, such as sentries, that have failed and so relay no votes. Their
 	// height does not show the failure, because on a halted chain they can still have the last block.
-	FailedFollowers []string `json:"-"`
+	FailedFollowers []string
 	// MightResolveItself is true if the halt may end without any action by this network's user. That is the case if the
 	// validators lack peers, and those peers are still starting or belong to other operators, who might repair them.
-	MightResolveItself bool `json:"-"`
+	MightResolveItself bool
 
 	affected affectedNodes // the validators that Message names
-}
-
-// FullAdvice returns Remedy followed by Command.
-func (d *Diagnosis) FullAdvice() remedy.Advice {
-	return Recommendation{d.Remedy, d.Command}.FullAdvice()
 }
 
 // AffectsOthersThan reports whether the cause affects a validator that is not in names.
@@ -140,7 +128,7 @@ func missedUpgrade(log string) string {
 
 // problem returns why a node cannot vote for the next block. The cause is empty if no problem is visible.
 // respondingCount is the number of validator nodes that respond to RPC requests.
-func (r nodeReport) problem(respondingCount int) (cause Cause, detail string) {
+func (r nodeReport) problem(respondingCount int) (cause diag.Reason, detail string) {
 	if cause, detail := r.symptom(); cause != "" {
 		return cause, detail
 	}
@@ -172,7 +160,7 @@ func (r nodeReport) problem(respondingCount int) (cause Cause, detail string) {
 }
 
 // exitCause returns the cause for a node whose container has exited without a known message.
-func (r nodeReport) exitCause() (cause Cause, detail string) {
+func (r nodeReport) exitCause() (cause diag.Reason, detail string) {
 	exit := workload.LastExit(r.pod)
 	if fault.Code(exit.ExitCode) == fault.Refused && nodepod.UsesWrapper(workload.NodeContainer(r.pod)) {
 		return CauseStartRefused, nodelog.CrashCause(cmp.Or(exit.Message, r.log))
@@ -181,7 +169,7 @@ func (r nodeReport) exitCause() (cause Cause, detail string) {
 }
 
 // symptom returns the cause that a node's state or log shows; empty if there is none.
-func (r nodeReport) symptom() (cause Cause, detail string) {
+func (r nodeReport) symptom() (cause diag.Reason, detail string) {
 	upgrade := missedUpgrade(r.log)
 	switch {
 	case r.node == nil && nodelog.HasDoubleSignPanic(r.log):
@@ -212,9 +200,9 @@ type affectedNodes struct {
 
 // diagnose groups the nodes by state, and selects one of their problems as the cause.
 func diagnose(reports []nodeReport, totalPower int64) *Diagnosis {
-	d := &Diagnosis{Total: totalPower, Groups: groupByState(reports)}
+	d := &Diagnosis{Finding: diag.Finding{Check: diag.HaltCause, Severity: diag.Failed}, Total: totalPower, Groups: groupByState(reports)}
 	responding := countResponding(reports)
-	affectedByCause := map[Cause]affectedNodes{}
+	affectedByCause := map[diag.Reason]affectedNodes{}
 	healthyPower := quorum.Power{Total: totalPower, Live: totalPower} // Live is the power without a known problem
 	var managedPower int64                                            // the power of this network's validators
 	for _, report := range reports {
@@ -230,7 +218,7 @@ func diagnose(reports []nodeReport, totalPower int64) *Diagnosis {
 	starting := affectedByCause[CauseStarting]
 	healthyPower.Live += starting.power // starting nodes will vote without any action
 	healthyPower.Live -= powerAwaitingPeer(reports)
-	causes := []Cause{
+	causes := []diag.Reason{
 		CauseMissedUpgrade,
 		CauseHaltHeight,
 		CauseAppHash,
@@ -275,8 +263,8 @@ func diagnose(reports []nodeReport, totalPower int64) *Diagnosis {
 	case !(quorum.Power{Total: totalPower, Live: managedPower}).HasQuorum() && managedPower > 0:
 		d.explainMinority(reports, managedPower)
 	default:
-		d.Cause, d.Message = CauseUnknown, "the nodes with more than two thirds of the voting power show no fault"
-		d.Remedy, d.Command = remedy.New("read the nodes' logs, %s, then restart the nodes together",
+		d.Reason, d.Message = CauseUnknown, "the nodes with more than two thirds of the voting power show no fault"
+		d.Advice, d.Command = remedy.New("read the nodes' logs, %s, then restart the nodes together",
 			remedy.FixTemplate.WithText("revert a pod template that has not produced a block yet")), remedy.Recover()
 	}
 	return d
@@ -294,12 +282,12 @@ func powerAwaitingPeer(reports []nodeReport) int64 {
 
 // mainCause returns the cause that affects the most voting power. An upgrade at which the chain is halted comes first,
 // because every repaired node would stop there too, and because recover cannot perform an upgrade.
-func mainCause(causes []Cause, affectedByCause map[Cause]affectedNodes, reports []nodeReport) Cause {
+func mainCause(causes []diag.Reason, affectedByCause map[diag.Reason]affectedNodes, reports []nodeReport) diag.Reason {
 	if i := slices.IndexFunc(reports, func(report nodeReport) bool { return report.awaitsUpgrade }); i >= 0 {
 		cause, _ := reports[i].symptom()
 		return cause
 	}
-	return slices.MaxFunc(causes, func(a, b Cause) int { return cmp.Compare(affectedByCause[a].power, affectedByCause[b].power) })
+	return slices.MaxFunc(causes, func(a, b diag.Reason) int { return cmp.Compare(affectedByCause[a].power, affectedByCause[b].power) })
 }
 
 // groupByState groups the nodes by their state. The group with the most voting power comes first.
@@ -316,7 +304,7 @@ func groupByState(reports []nodeReport) (groups []Group) {
 }
 
 // setCauseWithRepairAdvice calls setCause, and then refines the advice by naming the nodes to repair.
-func (d *Diagnosis) setCauseWithRepairAdvice(cause Cause, affectedByCause map[Cause]affectedNodes, reports []nodeReport) {
+func (d *Diagnosis) setCauseWithRepairAdvice(cause diag.Reason, affectedByCause map[diag.Reason]affectedNodes, reports []nodeReport) {
 	affected := affectedByCause[cause]
 	d.setCause(cause, affected)
 	switch cause {
@@ -343,77 +331,77 @@ func (d *Diagnosis) explainMinority(reports []nodeReport, managedPower int64) {
 	const contact = "contact the operators of the other validators"
 	if i := slices.IndexFunc(reports, func(report nodeReport) bool { return report.power > 0 && report.node != nil && report.node.Peers == 0 }); i >= 0 {
 		d.setCause(CauseNoPeers, affectedNodes{names: []string{reports[i].name}, power: reports[i].power})
-		d.Remedy, d.Command, d.MightResolveItself = remedy.Text(checkPeersAdvice+", or "+contact), remedy.Command{}, true
+		d.Advice, d.Command, d.MightResolveItself = remedy.Text(checkPeersAdvice+", or "+contact), remedy.Command{}, true
 		return
 	}
-	d.Cause, d.Remedy = CauseTooLittlePower, remedy.Text(contact)
+	d.Reason, d.Advice = CauseTooLittlePower, remedy.Text(contact)
 	d.Message = fmt.Sprintf("this network's validators show no fault, but have only %d of %d voting power", managedPower, d.Total)
 }
 
 const checkPeersAdvice = "check the sentries (if any), the NetworkPolicies and the peer settings"
 
 // setCause sets the cause, the message and the standard advice for that cause.
-func (d *Diagnosis) setCause(cause Cause, affected affectedNodes) {
+func (d *Diagnosis) setCause(cause diag.Reason, affected affectedNodes) {
 	problem, detail := "", fault.Truncate(affected.detail, 500)
-	d.Cause, d.affected = cause, affected
+	d.Reason, d.affected = cause, affected
 	switch cause {
 	case CauseMissedUpgrade:
 		problem, detail = fmt.Sprintf("the binary for upgrade %q is missing", detail), ""
-		d.Remedy, d.Command = remedy.Text("deploy the upgrade's image"), remedy.UpgradeTo("IMAGE")
+		d.Advice, d.Command = remedy.Text("deploy the upgrade's image"), remedy.UpgradeTo("IMAGE")
 	case CauseHaltHeight:
 		problem = "the configured halt height or halt time is reached"
-		d.Remedy, d.Command = remedy.Text("unless spec.upgrades has an entry for this height, remove the setting and restart the nodes with the next release"),
+		d.Advice, d.Command = remedy.Text("unless spec.upgrades has an entry for this height, remove the setting and restart the nodes with the next release"),
 			remedy.RecoverWith("IMAGE")
 	case CauseAppHash:
 		problem = "the app hash differs"
-		d.Remedy, d.Command = remedy.Text("find out which side is right, give all nodes its binary, and replace the data of the other side"),
+		d.Advice, d.Command = remedy.Text("find out which side is right, give all nodes its binary, and replace the data of the other side"),
 			remedy.Resync("NAME")
 	case CauseBinaryFails:
 		problem = "the chain binary fails"
-		d.Remedy, d.Command = remedy.New("%s, and restart all nodes with a fixed image",
+		d.Advice, d.Command = remedy.New("%s, and restart all nodes with a fixed image",
 			remedy.FixTemplate.WithText("correct the pod template")), remedy.RecoverWith("IMAGE")
 	case CauseProbeFailed:
 		problem = "a failing probe restarts the container"
-		d.Remedy, d.Command = remedy.New("%s, then restart the nodes",
+		d.Advice, d.Command = remedy.New("%s, then restart the nodes",
 			remedy.FixTemplate.WithText("correct or remove the probe in the pod template")), remedy.Recover()
 	case CauseOOMKilled:
 		problem = "the container runs out of memory"
-		d.Remedy, d.Command = remedy.Text("give the container more memory in the pod template, then restart the nodes"), remedy.Recover()
+		d.Advice, d.Command = remedy.Text("give the container more memory in the pod template, then restart the nodes"), remedy.Recover()
 	case CauseDiskFull:
 		problem = "the disk is full"
-		d.Remedy, d.Command = remedy.Text("expand the volumes or free space on them, then restart the nodes"), remedy.Recover()
+		d.Advice, d.Command = remedy.Text("expand the volumes or free space on them, then restart the nodes"), remedy.Recover()
 	case CauseTooLittlePower:
 		problem = "too little voting power is online, because no node is running"
-		d.Remedy, d.Command = remedy.New("%s, and bring back the missing pods",
+		d.Advice, d.Command = remedy.New("%s, and bring back the missing pods",
 			remedy.FixNode.WithText("fix the pods that cannot start")), remedy.Recover()
 	case causeKeyRemoved:
-		d.Cause, problem = CauseTooLittlePower, "too little voting power is online, because a handover has removed the key"
-		d.Remedy = remedy.Text("the handover cannot continue without blocks: make sure that no other process has the key, then start one signer with the key and the node's priv_validator_state.json")
+		d.Reason, problem = CauseTooLittlePower, "too little voting power is online, because a handover has removed the key"
+		d.Advice = remedy.Text("the handover cannot continue without blocks: make sure that no other process has the key, then start one signer with the key and the node's priv_validator_state.json")
 	case CauseKeyMismatch:
 		problem = "the staked key is missing"
-		d.Remedy = remedy.New("stop any other process that has the key and give the node its priv_validator_state.json, %s, then restart the nodes",
+		d.Advice = remedy.New("stop any other process that has the key and give the node its priv_validator_state.json, %s, then restart the nodes",
 			remedy.RestoreKey.WithText("restore the key in the Secret"))
 		d.Command = remedy.Recover()
 	case CauseStartRefused:
 		problem = "rollcall-node refuses to start the chain binary"
-		d.Remedy = remedy.New("%s; if the key has signed without this volume, stop any other process that has the key and %s; then restart the nodes",
+		d.Advice = remedy.New("%s; if the key has signed without this volume, stop any other process that has the key and %s; then restart the nodes",
 			remedy.FixNode.WithText("follow the advice at the end of the node's log"),
 			remedy.RestoreData.WithText("put the last signer's priv_validator_state.json on the volume"))
 		d.Command = remedy.Recover()
 	case CauseDoubleSignCheck:
 		problem = "double_sign_check_height stops the node at its own signature"
-		d.Remedy, d.Command = remedy.Text(hazard.DoubleSignAdvice+", then restart the nodes"), remedy.Recover()
+		d.Advice, d.Command = remedy.Text(hazard.DoubleSignAdvice+", then restart the nodes"), remedy.Recover()
 	case CauseStarting:
 		problem = "the node runs without RPC, so it is starting, migrating or frozen"
 		pod := cmp.Or(affected.pod, &corev1.Pod{})
-		d.Remedy = remedy.New("wait, and follow the logs with %s; only if a node makes no progress, restart it with %s",
+		d.Advice = remedy.New("wait, and follow the logs with %s; only if a node makes no progress, restart it with %s",
 			remedy.Kubectl("logs -f %s", pod.Name).InCluster(kube.ClusterOf(pod)), remedy.Kubectl("delete pod %s", pod.Name).InCluster(kube.ClusterOf(pod)))
 	case CauseStuckRound:
 		problem = "consensus does not leave the prevote step"
-		d.Remedy, d.Command = remedy.Text("restart the nodes"), remedy.Recover()
+		d.Advice, d.Command = remedy.Text("restart the nodes"), remedy.Recover()
 	case CauseNoPeers:
 		problem = "no peer is connected"
-		d.Remedy, d.Command = remedy.Text(checkPeersAdvice+", then restart the nodes together"), remedy.Recover()
+		d.Advice, d.Command = remedy.Text(checkPeersAdvice+", then restart the nodes together"), remedy.Recover()
 	}
 	d.Message = strings.TrimSuffix(fmt.Sprintf("%s on %s (power %d of %d): %s", problem,
 		listNames(affected.names), affected.power, d.Total, detail), ": ")

@@ -9,6 +9,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 )
 
 // reportsOf returns four sound nodes at height 50, after a change to the first so many.
@@ -44,7 +45,7 @@ func TestTheCauseOfAHalt(t *testing.T) {
 		changed int
 		change  func(*nodeReport)
 		total   int64
-		cause   Cause
+		cause   diag.Reason
 		message string
 	}{
 		"a plan in the state": {4, func(r *nodeReport) { r.inspection.Height, r.plannedUpgrade = 49, chain.Upgrade{Name: "v2", Height: 50} }, 400, CauseMissedUpgrade, `upgrade "v2" is missing`},
@@ -82,7 +83,7 @@ func TestTheCauseOfAHalt(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			d := diagnose(reportsOf(c.changed, c.change), c.total)
-			require.Equal(t, c.cause, d.Cause, d.Message)
+			require.Equal(t, c.cause, d.Reason, d.Message)
 			require.Contains(t, d.Message, c.message)
 		})
 	}

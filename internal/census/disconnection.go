@@ -11,6 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census/mesh"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
@@ -27,7 +28,7 @@ const maxBlockExecutionTime = 10 * time.Second
 // failedFollower is a follower that relays no votes.
 type failedFollower struct {
 	nodeReport
-	cause  Cause
+	cause  diag.Reason
 	detail string
 }
 
@@ -64,7 +65,7 @@ func (col *Collector) DiagnoseDisconnection(ctx context.Context) (*Diagnosis, er
 func (col *Collector) addPeerDiagnosis(ctx context.Context, diagnosis *Diagnosis, surveyed *survey) {
 	failed := surveyed.failedFollowers()
 	diagnosis.FailedFollowers = namesOf(failed)
-	if len(diagnosis.affected.names) > 0 && diagnosis.Cause != CauseNoPeers {
+	if len(diagnosis.affected.names) > 0 && diagnosis.Reason != CauseNoPeers {
 		return
 	}
 	if disconnected := col.findDisconnection(ctx, surveyed); disconnected.hasFailedPeers() &&

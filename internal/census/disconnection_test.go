@@ -13,6 +13,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -106,7 +107,7 @@ func TestADiagnosisNamesFailedPeers(t *testing.T) {
 	s, old, upgraded := []string{"s"}, map[string]string{"s": "chain:v1"}, map[string]string{"s": "chain:v2"}
 	for name, c := range map[string]struct {
 		layout        layout
-		cause         Cause
+		cause         diag.Reason
 		message, next string // patterns
 		mayPass       bool
 	}{
@@ -148,7 +149,7 @@ func TestADiagnosisNamesFailedPeers(t *testing.T) {
 			t.Parallel()
 			d, err := c.layout.taker().DiagnoseHalt(t.Context())
 			require.NoError(t, err)
-			require.Equal(t, c.cause, d.Cause, d.Message)
+			require.Equal(t, c.cause, d.Reason, d.Message)
 			require.Regexp(t, c.message, d.Message)
 			require.Regexp(t, c.next, d.FullAdvice().String())
 			require.Equal(t, c.mayPass, d.MightResolveItself)

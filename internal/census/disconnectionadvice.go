@@ -9,6 +9,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
@@ -23,24 +24,24 @@ func (d *Diagnosis) explainDisconnection(vnet *v1alpha1.ValidatorNetwork, survey
 	var causes []string
 	workingPower := surveyed.workingPower()
 	needsExternalValidators := !surveyed.isQuorum(workingPower)
-	d.Cause, d.affected = CausePeersFailed, disconnected.validators
+	d.Reason, d.affected = CausePeersFailed, disconnected.validators
 	// If the quorum needs external validators, other companies may end the halt in two ways. They can repair the
 	// unmanaged peers. Or, if some of this network's validators are still connected, they can restore a quorum together
 	// with those validators.
 	d.MightResolveItself = needsExternalValidators && (len(disconnected.unmanaged) > 0 || disconnected.validators.power < workingPower)
 	if len(disconnected.unmanaged) > 0 {
 		causes = append(causes, describeUnmanaged(disconnected.unmanaged))
-		d.Remedy, d.Command = unmanagedPeerAdvice(vnet, disconnected.unmanaged)
+		d.Advice, d.Command = unmanagedPeerAdvice(vnet, disconnected.unmanaged)
 		if needsExternalValidators {
-			d.Remedy = remedy.New("if other operators run those peers, wait for them or add working peers; otherwise %s", d.Remedy)
+			d.Advice = remedy.New("if other operators run those peers, wait for them or add working peers; otherwise %s", d.Advice)
 		}
 	}
 	if len(disconnected.followers) > 0 {
 		causes = slices.Insert(causes, 0, describeFollowers(disconnected.followers))
 		d.MightResolveItself = d.MightResolveItself || disconnected.followers[0].cause == CauseStarting
-		d.Remedy, d.Command = followerAdvice(vnet, surveyed.nodeStates.Layout, disconnected.followers)
+		d.Advice, d.Command = followerAdvice(vnet, surveyed.nodeStates.Layout, disconnected.followers)
 		if disconnected.followersAssumed {
-			d.Remedy = remedy.New("if the validators do not connect through those followers, %s; otherwise %s", checkPeersAdvice, d.Remedy)
+			d.Advice = remedy.New("if the validators do not connect through those followers, %s; otherwise %s", checkPeersAdvice, d.Advice)
 		}
 	}
 	d.Message = fmt.Sprintf("no working peer connects %s (power %d of %d) to a quorum: %s",
@@ -122,7 +123,7 @@ func followerAdvice(vnet *v1alpha1.ValidatorNetwork, layout roster.Layout, follo
 		return f.cause != first.cause || layout.HasPodTemplate(f.ordinal) != layout.HasPodTemplate(first.ordinal)
 	}))
 	names := listNames(sameFailure)
-	instruction := cmp.Or(map[Cause]string{
+	instruction := cmp.Or(map[diag.Reason]string{
 		CauseMissedUpgrade: "put the upgrade's image into the pod template of ",
 		CauseHaltHeight:    "remove the halt setting, and put the validators' release into the pod template of ",
 	}[first.cause], "read the log, and correct the pod template or the data of ") + names

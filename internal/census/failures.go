@@ -7,6 +7,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
 	"github.com/rollcall-dev/rollcall/internal/concurrent"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
 
@@ -15,18 +16,18 @@ import (
 
 // environmentCauses lists the container failures that come from the pod's environment, so that a different image would
 // not fix them. Each value is the Cause to report for the halt.
-var environmentCauses = map[workload.FailureKind]Cause{
+var environmentCauses = map[workload.FailureKind]diag.Reason{
 	workload.FailureProbe: CauseProbeFailed, workload.FailureMemory: CauseOOMKilled, workload.FailureDisk: CauseDiskFull,
 }
 
 // addContainerFailures refines a generic diagnosis with the container failures of the suspected validators. It
 // examines only the suspects with the most voting power.
 func (col *Collector) addContainerFailures(ctx context.Context, diagnosis *Diagnosis, reports []nodeReport) {
-	if !slices.Contains([]Cause{CauseBinaryFails, CauseTooLittlePower, CauseStuckRound, CauseUnknown}, diagnosis.Cause) {
+	if !slices.Contains([]diag.Reason{CauseBinaryFails, CauseTooLittlePower, CauseStuckRound, CauseUnknown}, diagnosis.Reason) {
 		return
 	}
 	suspects := slices.DeleteFunc(slices.Clone(reports), func(report nodeReport) bool {
-		notBlamed := diagnosis.Cause != CauseUnknown && !slices.Contains(diagnosis.affected.names, report.name)
+		notBlamed := diagnosis.Reason != CauseUnknown && !slices.Contains(diagnosis.affected.names, report.name)
 		return report.pod == nil || report.power == 0 ||
 			workload.IsKubernetesNodeLost(report.pod) || notBlamed
 	})
@@ -66,16 +67,16 @@ func (d *Diagnosis) applyContainerFailures(suspects []nodeReport, failures []wor
 	originalNodesWithDetail := affectedNodes{d.affected.names, d.affected.power, affected.detail, d.affected.pod}
 	switch affectsAllSuspects := len(affected.names) == len(suspects); {
 	case worst == "":
-	case cause != "" && affectsAllSuspects && d.Cause == CauseBinaryFails:
+	case cause != "" && affectsAllSuspects && d.Reason == CauseBinaryFails:
 		d.setCause(cause, originalNodesWithDetail)
 	case cause != "" &&
-		(affectsAllSuspects && d.Cause == CauseUnknown || !(quorum.Power{Total: d.Total, Live: d.Total - affected.power}).HasQuorum()):
+		(affectsAllSuspects && d.Reason == CauseUnknown || !(quorum.Power{Total: d.Total, Live: d.Total - affected.power}).HasQuorum()):
 		d.setCause(cause, affected)
-	case d.Cause == CauseUnknown:
+	case d.Reason == CauseUnknown:
 		d.Message += "; " + affected.detail
 	default:
-		advice := d.Remedy // keep it, because setCause would replace it with the standard advice
-		d.setCause(d.Cause, originalNodesWithDetail)
-		d.Remedy = advice
+		advice := d.Advice // keep it, because setCause would replace it with the standard advice
+		d.setCause(d.Reason, originalNodesWithDetail)
+		d.Advice = advice
 	}
 }

@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/fake"
 
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
 
@@ -17,7 +18,7 @@ func TestADiagnosisNamesTheFailureOfTheContainers(t *testing.T) {
 	t.Parallel()
 	memory := nodeContainer(0, "signal: killed")
 	memory.ContainerStatuses[0].LastTerminationState.Terminated.Reason = "OOMKilled"
-	for cause, c := range map[Cause]struct {
+	for cause, c := range map[diag.Reason]struct {
 		status                  corev1.PodStatus
 		event, message, command string
 	}{
@@ -33,7 +34,7 @@ func TestADiagnosisNamesTheFailureOfTheContainers(t *testing.T) {
 		})
 		d, err := k.DiagnoseHalt(t.Context())
 		require.NoError(t, err)
-		require.Equal(t, cause, d.Cause, d.Message)
+		require.Equal(t, cause, d.Reason, d.Message)
 		require.Contains(t, d.Message, "(power 20 of 20): pod v-0, container node")
 		require.Contains(t, d.Message, c.message)
 		require.Equal(t, c.command, strings.TrimPrefix(d.Command.String(), "kubectl rollcall "))
@@ -43,11 +44,11 @@ func TestADiagnosisNamesTheFailureOfTheContainers(t *testing.T) {
 func TestFullDisksAreTheCauseOnlyIfTheyPreventAQuorum(t *testing.T) {
 	t.Parallel()
 	full := workload.Failure{Kind: workload.FailureDisk, Pod: "v", Text: "container node has a full disk"}
-	for cause, failures := range map[Cause][]workload.Failure{CauseUnknown: {{}, full, {}, {}}, CauseDiskFull: {{}, full, full, {}}} {
+	for cause, failures := range map[diag.Reason][]workload.Failure{CauseUnknown: {{}, full, {}, {}}, CauseDiskFull: {{}, full, full, {}}} {
 		reports := reportsOf(0, nil)
 		d := diagnose(reports, 400)
 		d.applyContainerFailures(reports, failures)
-		require.Equal(t, cause, d.Cause)
+		require.Equal(t, cause, d.Reason)
 		require.Contains(t, d.Message, full.Text)
 	}
 }

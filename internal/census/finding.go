@@ -10,6 +10,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -17,35 +18,40 @@ import (
 
 // This file adds advice to the health of a chain node or of the chain. The health comes from a Census.
 
-// Finding is the health of a chain node or of the chain, with advice for the user. The status and doctor commands,
-// the web dashboard and the automatic repair all display findings, so they give the same advice.
-type Finding struct {
-	// Node is the node's name; empty for the chain.
-	Node string
-	Verdict
-	Recommendation
-}
-
-// Recommendation is what a user can do about a finding. The zero value means that nothing is to be done.
+// Recommendation is what a user can do about a reason. The zero value means that nothing is to be done.
 type Recommendation struct {
-	Advice remedy.Advice
-	// Command is an optional command to run as part of Advice.
-	Command remedy.Command
+	Advice  remedy.Advice
+	Command remedy.Command // an optional command, which Advice leads up to
 }
 
-// FullAdvice returns Advice followed by Command.
-func (f Recommendation) FullAdvice() remedy.Advice {
-	return remedy.Join(": ", f.Advice, f.Command.Advice())
+// severities are the severities of the findings in each state.
+var severities = map[State]diag.Severity{Healthy: diag.OK, Degraded: diag.Warning, Down: diag.Failed, Inactive: diag.Absent}
+
+// finding returns the verdict as a finding about the subjects.
+func (v Verdict) finding(r Recommendation, subjects ...string) diag.Finding {
+	return diag.Finding{
+		Check: diag.Consensus, Severity: severities[v.State], Reason: v.Reason, Subjects: subjects,
+		Message: v.Message, Advice: r.Advice, Command: r.Command,
+	}
+}
+
+// VerdictOf returns the health that a finding of this package reports.
+func VerdictOf(f diag.Finding) Verdict {
+	for state, severity := range severities {
+		if severity == f.Severity {
+			return Verdict{state, f.Reason, f.Message}
+		}
+	}
+	return Verdict{}
 }
 
 // NeedsAttention reports whether a validator has stopped signing for a reason other than a chain halt.
-func (v Verdict) NeedsAttention() bool {
-	return v.State == Down && v.Reason != ReasonHalted ||
-		v.Reason == ReasonJailed || v.Reason == ReasonTombstoned
+func NeedsAttention(f diag.Finding) bool {
+	return f.Severity == diag.Failed && f.Reason != ReasonHalted || f.Reason == ReasonJailed || f.Reason == ReasonTombstoned
 }
 
 // ruleIndex returns the index of a reason in Rules, or len(Rules) if it has no rule.
-func ruleIndex(reason Reason) int {
+func ruleIndex(reason diag.Reason) int {
 	if i := slices.IndexFunc(Rules, func(r Rule) bool { return r.Reason == reason }); i >= 0 {
 		return i
 	}
@@ -53,8 +59,8 @@ func ruleIndex(reason Reason) int {
 }
 
 // MostImportantFinding returns the finding whose reason comes first in Rules. The list must not be empty.
-func MostImportantFinding(findings []Finding) Finding {
-	return slices.MinFunc(findings, func(a, b Finding) int { return ruleIndex(a.Reason) - ruleIndex(b.Reason) })
+func MostImportantFinding(findings []diag.Finding) diag.Finding {
+	return slices.MinFunc(findings, func(a, b diag.Finding) int { return ruleIndex(a.Reason) - ruleIndex(b.Reason) })
 }
 
 // FindingSubject is the chain node that a finding is about.
@@ -71,26 +77,26 @@ type FindingSubject struct {
 }
 
 // Finding combines a health verdict with the advice for its reason.
-func (s FindingSubject) Finding(verdict Verdict) Finding {
-	finding := Finding{Node: s.name(), Verdict: verdict}
+func (s FindingSubject) Finding(verdict Verdict) diag.Finding {
+	var recommendation Recommendation
 	if i := ruleIndex(verdict.Reason); i < len(Rules) {
-		finding.Recommendation = Rules[i].Recommend(s)
+		recommendation = Rules[i].Recommend(s)
 	}
 	if verdict.Reason == ReasonJailed && s.Pod != nil && !workload.IsReady(s.Pod) { // unjail would be refused
 		pod := s.PodFinding(time.Now())
-		finding.Recommendation = Recommendation{remedy.New("it can be unjailed once its pod is ready; %s", pod.Advice), pod.Command}
+		recommendation = Recommendation{remedy.New("it can be unjailed once its pod is ready; %s", pod.Advice), pod.Command}
 	}
-	return finding
+	return verdict.finding(recommendation, s.name())
 }
 
 // PodFinding returns the finding for a failing node, based only on its pod.
-func (s FindingSubject) PodFinding(now time.Time) Finding {
+func (s FindingSubject) PodFinding(now time.Time) diag.Finding {
 	reason, message := PodProblem(s.Pod, now)
 	return s.Finding(Verdict{Down, cmp.Or(reason, ReasonNotSigning), cmp.Or(message, podIsReady)})
 }
 
 // StakeFinding returns the finding for a validator outside the consensus set, based only on its staking status.
-func (s FindingSubject) StakeFinding(status chain.Status) Finding {
+func (s FindingSubject) StakeFinding(status chain.Status) diag.Finding {
 	reason, message := whyInactive(Validator{StakingRecord: chain.StakingRecord{Status: status}})
 	return s.Finding(Verdict{Inactive, reason, message})
 }
@@ -115,14 +121,14 @@ func (c *Census) FindingSubject(vnet *v1alpha1.ValidatorNetwork, validator Valid
 }
 
 // Finding returns the health of one node, with advice.
-func (c *Census) Finding(vnet *v1alpha1.ValidatorNetwork, validator Validator) Finding {
+func (c *Census) Finding(vnet *v1alpha1.ValidatorNetwork, validator Validator) diag.Finding {
 	return c.FindingSubject(vnet, validator).Finding(c.Health(validator))
 }
 
 // Findings returns the finding for each validator, by ordinal. If several chain nodes sign for a validator through one
 // remote signer, the finding describes one that works, if there is any.
-func (c *Census) Findings(vnet *v1alpha1.ValidatorNetwork) map[int]Finding {
-	all := make(map[int]Finding, len(c.Validators))
+func (c *Census) Findings(vnet *v1alpha1.ValidatorNetwork) map[int]diag.Finding {
+	all := make(map[int]diag.Finding, len(c.Validators))
 	for _, validator := range c.Validators {
 		all[validator.Ordinal] = c.Finding(vnet, c.WorkingNodeOf(validator))
 	}
@@ -131,34 +137,33 @@ func (c *Census) Findings(vnet *v1alpha1.ValidatorNetwork) map[int]Finding {
 
 // ChainFinding returns the health of the chain, with advice. It does not determine the cause of a halt; use
 // Collector.DiagnoseHalt for that.
-func (c *Census) ChainFinding(vnet *v1alpha1.ValidatorNetwork) Finding {
+func (c *Census) ChainFinding(vnet *v1alpha1.ValidatorNetwork) diag.Finding {
 	if f, halted := UpgradeFinding(vnet, c.Height); halted {
 		return f
 	}
-	f := Finding{Verdict: c.ChainHealth()}
-	if f.State == Down {
-		f.Recommendation = recommendHaltDiagnosis
+	if c.IsHalted() {
+		return c.ChainHealth().finding(recommendHaltDiagnosis)
 	}
-	return f
+	return c.ChainHealth().finding(Recommendation{})
 }
 
 // LostQuorumFinding returns the finding for a chain that has stopped at a height, and whose ready pods lack a quorum.
-func LostQuorumFinding(height int64) Finding {
+func LostQuorumFinding(height int64) diag.Finding {
 	message := fmt.Sprintf("the chain is halted at height %d, and the ready pods lack a quorum", height)
-	return Finding{Verdict: Verdict{Down, ReasonHalted, message}, Recommendation: recommendHaltDiagnosis}
+	return Verdict{Down, ReasonHalted, message}.finding(recommendHaltDiagnosis)
 }
 
 var recommendHaltDiagnosis = Recommendation{remedy.Text("find the cause, and the command that restarts the chain"), remedy.Doctor()}
 
 // UpgradeFinding returns the finding for a chain that has stopped at the height of an unfinished upgrade. This case
 // needs its own check: the last commits still look healthy, and the halt may be too recent for Census.IsHalted.
-func UpgradeFinding(vnet *v1alpha1.ValidatorNetwork, height int64) (_ Finding, halted bool) {
+func UpgradeFinding(vnet *v1alpha1.ValidatorNetwork, height int64) (_ diag.Finding, halted bool) {
 	if len(vnet.Status.Upgrades) == 0 {
-		return Finding{}, false
+		return diag.Finding{}, false
 	}
 	upgrade := vnet.Status.Upgrades[0]
 	message := fmt.Sprintf("the chain is halted at height %d for upgrade %q", upgrade.Height, upgrade.Name)
 	recommendation := Recommendation{remedy.New("if the upgrade fails, %s", recommendHaltDiagnosis.Advice), recommendHaltDiagnosis.Command}
 	halted = !upgrade.Applied && (height == upgrade.Height || height == upgrade.Height-1)
-	return Finding{Verdict: Verdict{Down, ReasonHalted, message}, Recommendation: recommendation}, halted
+	return Verdict{Down, ReasonHalted, message}.finding(recommendation), halted
 }

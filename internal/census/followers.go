@@ -7,6 +7,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
@@ -28,9 +29,9 @@ func timeoutOf(ordinal int) time.Duration {
 
 // The health reasons that apply only to followers.
 const (
-	ReasonFollowing  Reason = "Following"  // the follower is healthy and synced
-	ReasonOtherChain Reason = "OtherChain" // its RPC endpoint serves another chain
-	ReasonHasStake   Reason = "HasStake"   // it runs with a key that is in the consensus set
+	ReasonFollowing  diag.Reason = "Following"  // the follower is healthy and synced
+	ReasonOtherChain diag.Reason = "OtherChain" // its RPC endpoint serves another chain
+	ReasonHasStake   diag.Reason = "HasStake"   // it runs with a key that is in the consensus set
 )
 
 // IsFollower reports whether a node is a follower. Its Identity, SetEntry and StakingRecord are then empty.
@@ -48,7 +49,7 @@ func (c *Census) NonFollowerNodes() []Validator {
 
 // FollowerMisconfiguration returns a reason and a message if a node should not be listed as a follower: it serves
 // another chain, or runs with a validator's key. Both results are empty otherwise.
-func (c *Census) FollowerMisconfiguration(node Validator) (Reason, string) {
+func (c *Census) FollowerMisconfiguration(node Validator) (diag.Reason, string) {
 	switch {
 	case !node.IsFollower(): // nothing to check
 	case fault.HasCode(node.NodeErr, fault.Config):

@@ -22,7 +22,7 @@ func (d *Diagnosis) adaptAdvice(vnet *v1alpha1.ValidatorNetwork, layout roster.L
 		return layout.HasPodTemplate(ordinal) || !layout.IsWatchOnly(ordinal) && d.Command.HasSameTypeAndName(remedy.Roll())
 	}
 	if !d.Command.IsEmpty() && len(ordinals) > 0 && !slices.ContainsFunc(ordinals, supportsCommand) {
-		d.Remedy, d.Command = remedy.New("%s, with the tool that manages the validators' workloads", d.Remedy), remedy.Command{}
+		d.Advice, d.Command = remedy.New("%s, with the tool that manages the validators' workloads", d.Advice), remedy.Command{}
 	}
 	if !d.Command.HasSameTypeAndName(remedy.Recover()) {
 		return
@@ -32,8 +32,8 @@ func (d *Diagnosis) adaptAdvice(vnet *v1alpha1.ValidatorNetwork, layout roster.L
 		height = max(height, report.state().Height)
 		// Kubernetes does not replace a pod that may still run on an unreachable Kubernetes node, so a restart cannot
 		// help.
-		if advice := PodAdvice(report.pod, time.Now()); !advice.IsEmpty() && report.power > 0 && d.Cause == CauseTooLittlePower {
-			d.Remedy, d.Command = advice, remedy.Command{}
+		if advice := PodAdvice(report.pod, time.Now()); !advice.IsEmpty() && report.power > 0 && d.Reason == CauseTooLittlePower {
+			d.Advice, d.Command = advice, remedy.Command{}
 			return
 		}
 	}
@@ -42,11 +42,11 @@ func (d *Diagnosis) adaptAdvice(vnet *v1alpha1.ValidatorNetwork, layout roster.L
 		// During an unfinished upgrade, suggest the upgrade command instead of recover. The upgrade command records
 		// which binaries are outdated and must not run again, and recover does not.
 		d.Command = remedy.Upgrade()
-		if d.Cause == CauseBinaryFails || d.Cause == CauseHaltHeight {
+		if d.Reason == CauseBinaryFails || d.Reason == CauseHaltHeight {
 			d.Command = remedy.UpgradeTo("IMAGE")
 		}
-	case d.Cause == CauseHaltHeight && declaresHalt(vnet, height):
-		d.Remedy, d.Command = remedy.Text("deploy the image that spec.upgrades has for this height"), remedy.Upgrade()
+	case d.Reason == CauseHaltHeight && declaresHalt(vnet, height):
+		d.Advice, d.Command = remedy.Text("deploy the image that spec.upgrades has for this height"), remedy.Upgrade()
 	}
 }
 
@@ -65,8 +65,8 @@ func declaresHalt(vnet *v1alpha1.ValidatorNetwork, height int64) bool {
 func (d *Diagnosis) adviseDataCopy(reports []nodeReport, diverged []string) {
 	sources := slices.DeleteFunc(slices.Clone(reports), func(report nodeReport) bool { return report.inspection.Height == 0 || report.hasPreResetData })
 	if countResponding(reports) == 0 {
-		d.Remedy = remedy.New("if no node of the chain works, %s; otherwise %s",
-			remedy.RestoreData.WithText("restore the chain data from a backup"), d.Remedy)
+		d.Advice = remedy.New("if no node of the chain works, %s; otherwise %s",
+			remedy.RestoreData.WithText("restore the chain data from a backup"), d.Advice)
 	}
 	if len(sources) == 0 {
 		return
@@ -83,12 +83,12 @@ func (d *Diagnosis) adviseDataCopy(reports []nodeReport, diverged []string) {
 	for _, report := range reports {
 		disagreesWithSource := report.inspection.Height == source.inspection.Height && report.inspection.AppHash != source.inspection.AppHash
 		if slices.Contains(diverged, report.name) && (disagreesWithSource || goodIndex >= 0) {
-			d.Remedy = remedy.New("if the state of %s is the right one, copy it to %s (otherwise swap the names), and then run doctor again",
+			d.Advice = remedy.New("if the state of %s is the right one, copy it to %s (otherwise swap the names), and then run doctor again",
 				source.name, report.name)
 			d.Command = remedy.Resync(report.name).WithParameter(operation.ParamFrom, source.name).WithParameter(operation.ParamKeepOld, true)
 			if !source.canServeResync() {
 				backup := remedy.RestoreData.WithText("restore the chain data of %s from a backup of its volume", report.name)
-				d.Remedy, d.Command = remedy.New("if the state of %s is the right one, %s, and keep the current priv_validator_state.json",
+				d.Advice, d.Command = remedy.New("if the state of %s is the right one, %s, and keep the current priv_validator_state.json",
 					source.name, backup), remedy.Command{}
 			}
 			return
@@ -112,14 +112,14 @@ func (d *Diagnosis) adviseDataRepair(reports []nodeReport, failing []string) {
 	}); i >= 0 {
 		repair = remedy.New("run %s", remedy.Resync(failing[0]).WithParameter(operation.ParamFrom, reports[i].name))
 	}
-	d.Remedy = remedy.New("if the log of %s shows damaged data, %s; otherwise %s", failing[0], repair, d.Remedy)
+	d.Advice = remedy.New("if the log of %s shows damaged data, %s; otherwise %s", failing[0], repair, d.Advice)
 }
 
 // adviseFixingOnlyPeer adds advice for nodes without peers, in case their only peer is one of the failing nodes. A
 // restart cannot reconnect them while that peer is down, so the peer must be fixed first.
 func (d *Diagnosis) adviseFixingOnlyPeer(failing []string) {
 	if len(failing) > 0 {
-		d.Remedy = remedy.New("if their only peer is %s, %s first; otherwise %s",
-			failing[0], remedy.FixNode.WithText("fix that failing node"), d.Remedy)
+		d.Advice = remedy.New("if their only peer is %s, %s first; otherwise %s",
+			failing[0], remedy.FixNode.WithText("fix that failing node"), d.Advice)
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -77,7 +78,7 @@ func TestTheAdviceFitsTheStateOfTheNetwork(t *testing.T) {
 	for name, c := range map[string]struct {
 		status          corev1.PodStatus
 		network         func(*v1alpha1.ValidatorNetwork)
-		cause           Cause
+		cause           diag.Reason
 		remedy, command string
 	}{
 		"double_sign_check_height":     {nodeContainer(0, ownSignature), upgraded, "DoubleSignCheck", "remove consensus.double_sign_check_height", "recover"},
@@ -95,8 +96,8 @@ func TestTheAdviceFitsTheStateOfTheNetwork(t *testing.T) {
 			c.network(k.Network)
 			d, err := k.DiagnoseHalt(t.Context())
 			require.NoError(t, err)
-			require.Equal(t, c.cause, d.Cause, d.Message)
-			require.Contains(t, d.Remedy.String(), c.remedy)
+			require.Equal(t, c.cause, d.Reason, d.Message)
+			require.Contains(t, d.Advice.String(), c.remedy)
 			require.Equal(t, c.command, strings.TrimPrefix(d.Command.String(), "kubectl rollcall "))
 		})
 	}
@@ -139,10 +140,10 @@ func TestNoCommandIsAdvisedForWorkloadsThatRollcallCannotRestart(t *testing.T) {
 	n := &v1alpha1.ValidatorNetwork{}
 	n.Spec.Workload = v1alpha1.WorkloadSpec{StatefulSet: "{name}", Names: []string{"a"}, Nodes: []v1alpha1.NodeSpec{{Name: "a", Selector: "app=a"}}}
 	for _, command := range []remedy.Command{remedy.Recover(), remedy.UpgradeTo("IMAGE")} {
-		d := &Diagnosis{Command: command}
+		d := &Diagnosis{Finding: diag.Finding{Command: command}}
 		d.adaptAdvice(n, roster.LayoutOf(n), []int{0}, nil)
 		require.Empty(t, d.Command.String())
-		require.Contains(t, d.Remedy.String(), "the tool that manages")
+		require.Contains(t, d.Advice.String(), "the tool that manages")
 	}
 }
 
@@ -199,7 +200,7 @@ func TestARefusalOfRollcallNodeIsNoFailureOfTheChainBinary(t *testing.T) {
 	for name, c := range map[string]struct {
 		command string
 		code    fault.Code
-		cause   Cause
+		cause   diag.Reason
 	}{
 		"a refusal":                       {"/bin/rollcall-node", fault.Refused, CauseStartRefused},
 		"another exit code":               {"/bin/rollcall-node", 1, CauseBinaryFails},
@@ -211,7 +212,7 @@ func TestARefusalOfRollcallNodeIsNoFailureOfTheChainBinary(t *testing.T) {
 		k.Workload.(fakeWorkloads).units.ByOrdinal[0].Pod.Spec.Containers[0].Command = []string{c.command}
 		d, err := k.DiagnoseHalt(t.Context())
 		require.NoError(t, err)
-		require.Equal(t, c.cause, d.Cause, name)
+		require.Equal(t, c.cause, d.Reason, name)
 		require.Contains(t, d.Message, refusal, name)
 		require.Equal(t, c.cause == CauseBinaryFails, strings.Contains(d.FullAdvice().String(), "image"), name)
 	}

@@ -7,6 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
@@ -30,47 +31,44 @@ const (
 	Inactive State = "Inactive"
 )
 
-// Reason is the cause of a state, as a code that callers can compare.
-type Reason string
-
 // The reasons for a validator's state. "Node" means the chain node, except in ReasonNodeLost.
 const (
-	ReasonSigning          Reason = "Signing"
-	ReasonJoining          Reason = "Joining"      // entered the set within the last commits
-	ReasonNotSigning       Reason = "Silent"       // does not sign, and neither pod nor node shows why
-	ReasonMissesBlocks     Reason = "MissesBlocks" // signs, but too few blocks for the slashing window
-	ReasonWrongKey         Reason = "WrongKey"     // the chain node runs with another consensus key
-	ReasonNotSynced        Reason = "NotSynced"
-	ReasonNoPeers          Reason = "NoPeers"
-	ReasonStuck            Reason = "NodeStuck" // the chain node has stopped, while the chain continues
-	ReasonNodeUnreachable  Reason = "NodeUnreachable"
-	ReasonPodMissing       Reason = "PodMissing"
-	ReasonClusterUnknown   Reason = "ClusterUnknown" // its Kubernetes cluster cannot be read
-	ReasonPodOverdue       Reason = "PodOverdue"     // the pod still exists after its deletion time
-	ReasonNodeLost         Reason = "NodeLost"       // the pod's Kubernetes node does not respond
-	ReasonPodTerminating   Reason = "PodTerminating"
-	ReasonPodCrashing      Reason = "PodCrashing"
-	ReasonPodStuck         Reason = "PodStuck" // the pod cannot be scheduled or started
-	ReasonPodNotReady      Reason = "PodNotReady"
-	ReasonJailed           Reason = "Jailed"
-	ReasonTombstoned       Reason = "Tombstoned"
-	ReasonOutsideActiveSet Reason = "OutsideActiveSet"
-	ReasonNotStaked        Reason = "NotStaked"
-	ReasonKeyMoved         Reason = "Elsewhere" // its key was handed over to another network
+	ReasonSigning          diag.Reason = "Signing"
+	ReasonJoining          diag.Reason = "Joining"      // entered the set within the last commits
+	ReasonNotSigning       diag.Reason = "Silent"       // does not sign, and neither pod nor node shows why
+	ReasonMissesBlocks     diag.Reason = "MissesBlocks" // signs, but too few blocks for the slashing window
+	ReasonWrongKey         diag.Reason = "WrongKey"     // the chain node runs with another consensus key
+	ReasonNotSynced        diag.Reason = "NotSynced"
+	ReasonNoPeers          diag.Reason = "NoPeers"
+	ReasonStuck            diag.Reason = "NodeStuck" // the chain node has stopped, while the chain continues
+	ReasonNodeUnreachable  diag.Reason = "NodeUnreachable"
+	ReasonPodMissing       diag.Reason = "PodMissing"
+	ReasonClusterUnknown   diag.Reason = "ClusterUnknown" // its Kubernetes cluster cannot be read
+	ReasonPodOverdue       diag.Reason = "PodOverdue"     // the pod still exists after its deletion time
+	ReasonNodeLost         diag.Reason = "NodeLost"       // the pod's Kubernetes node does not respond
+	ReasonPodTerminating   diag.Reason = "PodTerminating"
+	ReasonPodCrashing      diag.Reason = "PodCrashing"
+	ReasonPodStuck         diag.Reason = "PodStuck" // the pod cannot be scheduled or started
+	ReasonPodNotReady      diag.Reason = "PodNotReady"
+	ReasonJailed           diag.Reason = "Jailed"
+	ReasonTombstoned       diag.Reason = "Tombstoned"
+	ReasonOutsideActiveSet diag.Reason = "OutsideActiveSet"
+	ReasonNotStaked        diag.Reason = "NotStaked"
+	ReasonKeyMoved         diag.Reason = "Elsewhere" // its key was handed over to another network
 )
 
 // The reasons for a chain's state. A validator with a healthy pod on a halted chain also has ReasonHalted.
 const (
-	ReasonProducing            Reason = "Producing"
-	ReasonIdle                 Reason = "Idle"
-	ReasonValidatorsNotSigning Reason = "MembersSilent"
-	ReasonHalted               Reason = "ChainHalted"
+	ReasonProducing            diag.Reason = "Producing"
+	ReasonIdle                 diag.Reason = "Idle"
+	ReasonValidatorsNotSigning diag.Reason = "MembersSilent"
+	ReasonHalted               diag.Reason = "ChainHalted"
 )
 
 // Verdict is the health of one validator or of the chain.
 type Verdict struct {
-	State  State  `json:"state"`
-	Reason Reason `json:"reason"`
+	State  State       `json:"state"`
+	Reason diag.Reason `json:"reason"`
 	// Message explains the reason. It contains no value that changes by itself, such as an age or the current height.
 	// It can therefore be stored in a condition without causing a write at every reconciliation.
 	Message string `json:"message,omitempty"`
@@ -129,7 +127,7 @@ func (c *Census) validatorHealth(validator Validator) Verdict {
 }
 
 // whyInactive returns why a validator takes no part in consensus. The reason is empty for a validator that is active.
-func whyInactive(validator Validator) (Reason, string) {
+func whyInactive(validator Validator) (diag.Reason, string) {
 	switch status := validator.StakingRecord.Status; {
 	case status == chain.Moved:
 		return ReasonKeyMoved, "the validator's key was handed over to another network"
@@ -151,7 +149,7 @@ func whyInactive(validator Validator) (Reason, string) {
 }
 
 // whyNotSigning returns why a validator with a ready pod does not sign, based on its chain node's status.
-func (c *Census) whyNotSigning(validator Validator) (Reason, string) {
+func (c *Census) whyNotSigning(validator Validator) (diag.Reason, string) {
 	for _, rule := range Rules {
 		if rule.DetectInChainNode == nil {
 			continue
@@ -164,7 +162,7 @@ func (c *Census) whyNotSigning(validator Validator) (Reason, string) {
 }
 
 // PodProblem returns what is wrong with a validator's pod. The reason is empty for a ready pod.
-func PodProblem(pod *corev1.Pod, now time.Time) (Reason, string) {
+func PodProblem(pod *corev1.Pod, now time.Time) (diag.Reason, string) {
 	if pod == nil {
 		return ReasonPodMissing, "the validator has no pod"
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 )
 
 func TestEachValidatorHasOneVerdict(t *testing.T) {
@@ -36,7 +37,7 @@ func TestEachValidatorHasOneVerdict(t *testing.T) {
 		line    string
 		change  change
 		state   census.State
-		reason  census.Reason
+		reason  diag.Reason
 		message string
 	}{
 		"it signs":                          {signing, nil, census.Healthy, census.ReasonSigning, ""},
@@ -96,7 +97,7 @@ func TestEachValidatorHasOneVerdict(t *testing.T) {
 func TestTheChainHasOneVerdict(t *testing.T) {
 	t.Parallel()
 	all, most := quorum.Power{Total: 4, Live: 4}, quorum.Power{Total: 4, Live: 3}
-	for reason, c := range map[census.Reason]struct {
+	for reason, c := range map[diag.Reason]struct {
 		census census.Census
 		state  census.State
 	}{

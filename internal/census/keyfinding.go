@@ -2,6 +2,7 @@ package census
 
 import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -15,12 +16,12 @@ import (
 // because the running pod keeps the key that it has loaded, and can still sign. The mismatch is not always a mistake: a
 // user edits the Secret before a key rotation, and before a handover (a move of the key to a remote signer or another
 // network).
-const ReasonKeyMismatch Reason = v1alpha1.ReasonKeyMismatch
+const ReasonKeyMismatch diag.Reason = v1alpha1.ReasonKeyMismatch
 
 // KeyFinding returns the finding for a validator whose next pod would get another key than the staked one.
-func (c *Census) KeyFinding(vnet *v1alpha1.ValidatorNetwork, validator Validator) (_ Finding, found bool) {
+func (c *Census) KeyFinding(vnet *v1alpha1.ValidatorNetwork, validator Validator) (_ diag.Finding, found bool) {
 	if validator.KeyMismatch == "" {
-		return Finding{}, false
+		return diag.Finding{}, false
 	}
 	subject := c.FindingSubject(vnet, validator)
 	subject.runsWithSecretKey = validator.Node != nil && validator.Node.Address == validator.KeyMismatch
@@ -28,7 +29,7 @@ func (c *Census) KeyFinding(vnet *v1alpha1.ValidatorNetwork, validator Validator
 }
 
 // KeyFindings returns the findings of all validators whose Secret holds the wrong key.
-func (c *Census) KeyFindings(vnet *v1alpha1.ValidatorNetwork) (all []Finding) {
+func (c *Census) KeyFindings(vnet *v1alpha1.ValidatorNetwork) (all []diag.Finding) {
 	for _, validator := range c.Validators {
 		if f, found := c.KeyFinding(vnet, validator); found {
 			all = append(all, f)
@@ -39,7 +40,7 @@ func (c *Census) KeyFindings(vnet *v1alpha1.ValidatorNetwork) (all []Finding) {
 
 // RecordedKeyFindings is like KeyFindings, but uses only status.roster and needs no chain node. halted is true if
 // the chain cannot include a transaction.
-func RecordedKeyFindings(vnet *v1alpha1.ValidatorNetwork, halted bool) (all []Finding) {
+func RecordedKeyFindings(vnet *v1alpha1.ValidatorNetwork, halted bool) (all []diag.Finding) {
 	layout := roster.LayoutOf(vnet)
 	for _, entry := range vnet.Status.Roster {
 		s := FindingSubject{Network: vnet, Layout: layout, Ordinal: int(entry.Ordinal), Halted: halted}
@@ -52,10 +53,10 @@ func RecordedKeyFindings(vnet *v1alpha1.ValidatorNetwork, halted bool) (all []Fi
 
 // KeyFinding returns the finding for the key mismatch that the validator's entry in status.roster records, if any. It
 // needs no census.
-func (s FindingSubject) KeyFinding(entry v1alpha1.RosterEntry) (_ Finding, found bool) {
+func (s FindingSubject) KeyFinding(entry v1alpha1.RosterEntry) (_ diag.Finding, found bool) {
 	message := describeKeyMismatch(entry)
 	if message == "" {
-		return Finding{}, false
+		return diag.Finding{}, false
 	}
 	s.entry = entry
 	return s.Finding(Verdict{Degraded, ReasonKeyMismatch, message}), true

@@ -154,7 +154,7 @@ func (col *Collector) separateLeftoverNodes(
 // attributeToLeftoverNodes makes the leftover nodes the cause of a halt. It replaces the earlier diagnosis, because
 // the failures of the other nodes are only a consequence.
 func (d *Diagnosis) attributeToLeftoverNodes(nodeStates *workload.NodeStates, leftovers roster.Ordinals) {
-	d.Cause, d.affected, d.MightResolveItself = CausePreviousHistory, affectedNodes{names: nodeStates.Layout.Names(leftovers)}, false
+	d.Reason, d.affected, d.MightResolveItself = CausePreviousHistory, affectedNodes{names: nodeStates.Layout.Names(leftovers)}, false
 	d.Message = fmt.Sprintf("the chain data is from a previous history of the chain on %s", listNames(d.affected.names))
-	d.Remedy, d.Command = leftoverAdvice(nodeStates, leftovers[0]), remedy.Command{}
+	d.Advice, d.Command = leftoverAdvice(nodeStates, leftovers[0]), remedy.Command{}
 }

@@ -117,7 +117,7 @@ func TestALeftoverNodeBelowTheChainIsNoSource(t *testing.T) {
 	k, _ := resetNetwork(t, fakeHistoryNode{height: 13}, onNewChain, onNewChain, diverged, diverged, leftoverBelow)
 	d, err := k.DiagnoseHalt(t.Context())
 	require.NoError(t, err)
-	require.Equal(t, CauseAppHash, d.Cause)
+	require.Equal(t, CauseAppHash, d.Reason)
 	require.Contains(t, d.FullAdvice().String(), "resync v-2 --from v-0")
 }
 

@@ -6,6 +6,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/remedy/edit"
@@ -17,7 +18,7 @@ import (
 
 // Rule describes one reason why a chain node does not work: how to detect it, and how to fix it.
 type Rule struct {
-	Reason Reason
+	Reason diag.Reason
 	// DetectInPod returns a message if the pod shows this reason, and "" otherwise. It is nil for a reason that a pod
 	// cannot show.
 	DetectInPod func(p *corev1.Pod, now time.Time) string

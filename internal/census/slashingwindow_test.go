@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
 
@@ -29,7 +30,7 @@ func TestAMemberThatCannotMeetTheSlashingWindowIsNotHealthy(t *testing.T) {
 	for name, test := range map[string]struct {
 		votes   string
 		allowed int64
-		reason  Reason
+		reason  diag.Reason
 		queries int
 	}{
 		"every block":                    {strings.Repeat("S", 60), 50, ReasonSigning, 0},
@@ -58,7 +59,7 @@ func TestAMemberThatCannotMeetTheSlashingWindowIsNotHealthy(t *testing.T) {
 			taker.readSlashingWindow(t.Context(), c)
 			f := c.Finding(taker.Network, v)
 			require.Equal(t, test.reason, f.Reason, name)
-			require.Equal(t, test.reason == ReasonSigning, f.State == Healthy, name)
+			require.Equal(t, test.reason == ReasonSigning, f.Severity == diag.OK, name)
 			require.Equal(t, test.reason == ReasonSigning, f.FullAdvice().IsEmpty(), name)
 			require.True(t, c.IsSigning(v), name)
 		}

@@ -74,7 +74,7 @@ func (col *Collector) DiagnoseHalt(ctx context.Context) (*Diagnosis, error) {
 	if unknownNodes := surveyed.nodeStates.UnreadableNodes(); len(unknownNodes) > 0 && !diagnosis.Command.HasSameTypeAndName(remedy.Upgrade()) {
 		// Every command except upgrade refuses to run while a cluster is unreachable, so suggest no other command.
 		cluster := surveyed.nodeStates.ByOrdinal[unknownNodes[0]].Cluster
-		diagnosis.Remedy = remedy.Text("restore access to cluster " + cluster + ", whose validators may still be signing, then run doctor again")
+		diagnosis.Advice = remedy.Text("restore access to cluster " + cluster + ", whose validators may still be signing, then run doctor again")
 		diagnosis.Command = remedy.Command{}
 	}
 	return diagnosis, nil

@@ -12,6 +12,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
@@ -75,7 +76,7 @@ func TestWhatWitnessesShowOfASoleValidator(t *testing.T) {
 		own       fakeNode
 		witnesses []fakeNode
 		age       time.Duration // of the head
-		reason    Reason
+		reason    diag.Reason
 		message   string // of the chain's verdict, or of the error
 		code      fault.Code
 		observed  bool // another node could prove the key's silence

@@ -177,6 +177,16 @@ func (a Advice) MapCommands(replace func(Command) Advice) Advice {
 	return fromParts(parts)
 }
 
+// InCluster adds a member cluster's --context to the kubectl commands of the advice.
+func (a Advice) InCluster(cluster string) Advice {
+	return a.MapCommands(func(c Command) Advice {
+		if c.Type == TypeKubectl || c.Type == TypeEdit {
+			c = c.InCluster(cluster)
+		}
+		return c.Advice()
+	})
+}
+
 // WithRepeatCommand replaces each request to "run again" with the given command line. Use it when the reader did not
 // start the failed operation, and so does not know which command to repeat.
 func (a Advice) WithRepeatCommand(command Command) Advice {

@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan/drift"
 	"github.com/rollcall-dev/rollcall/steps/internal/reconciler"
@@ -156,9 +157,9 @@ func (m *metrics) observe(r reconcileResult, duration time.Duration) {
 		return
 	}
 
-	countByKind := map[drift.Kind]int{}
+	countByKind := map[diag.Reason]int{}
 	for _, difference := range r.Report.Differences {
-		countByKind[difference.Kind]++
+		countByKind[difference.Reason]++
 	}
 	for _, kind := range drift.Kinds {
 		m.drift.WithLabelValues(string(kind)).Set(float64(countByKind[kind]))

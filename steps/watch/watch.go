@@ -134,8 +134,8 @@ func (w *watcher) logDrift(report drift.Report) error {
 	if summary := report.Summary(); summary != w.lastLoggedDrift {
 		w.lastLoggedDrift = summary
 		for _, difference := range report.Differences {
-			w.session.Log.Warn("drift", "kind", string(difference.Kind), "subject", difference.Subject, "found", difference.Observation, "answer",
-				difference.Action)
+			w.session.Log.Warn("drift", "kind", string(difference.Reason), "subject", difference.Subject(), "found", difference.Message, "answer",
+				difference.Repair)
 		}
 	}
 	return nil

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/doctor"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
@@ -22,7 +22,7 @@ const (
 
 func visibleDataLoss(t *testing.T, s *scriptedSite) {
 	assert.Contains(t, s.adoption, scriptedHome, "the warning of adopt")
-	s.assertCheck(t, dataCheck, doctor.Failed, scriptedHome)
+	s.assertCheck(t, dataCheck, diag.Failed, scriptedHome)
 	pods := s.allowOneRestart(t)
 	s.requireRefused(t, []string{"roll"}, scriptedHome)
 	name, image := s.nextUpgrade(t)
@@ -50,7 +50,7 @@ func hiddenDataLoss(t *testing.T, s *scriptedSite) {
 	pods := s.allowOneRestart(t)
 	assertDataUnknown(t, s, "roll")
 	assert.Contains(t, s.operate(t, fault.Refused, "roll"), problem)
-	s.assertCheck(t, dataCheck, doctor.Failed, problem)
+	s.assertCheck(t, dataCheck, diag.Failed, problem)
 	name, image := s.nextUpgrade(t)
 	s.planUpgrade(t, name, distantUpgrade)
 	assert.Contains(t, s.operate(t, fault.Refused, "upgrade", image), problem)
@@ -76,5 +76,5 @@ func scaleDownKeepsTheClaim(t *testing.T, s *scriptedSite) {
 func assertDataUnknown(t *testing.T, s *scriptedSite, operation ...string) {
 	t.Helper()
 	assert.Contains(t, s.operate(t, fault.OK, append(operation, "--dry-run")...), "inspects the volumes")
-	s.assertCheck(t, dataCheck, doctor.Unknown)
+	s.assertCheck(t, dataCheck, diag.Unknown)
 }

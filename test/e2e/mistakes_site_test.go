@@ -20,6 +20,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/doctor"
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/genesis"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/test/chainview"
 )
@@ -197,19 +198,19 @@ func (s *scriptedSite) requireRefused(t *testing.T, args []string, words ...stri
 }
 
 // assertCheck compares a check of doctor with the expected result and words.
-func (s *scriptedSite) assertCheck(t *testing.T, name string, want doctor.Result, words ...string) {
+func (s *scriptedSite) assertCheck(t *testing.T, name diag.Check, want diag.Severity, words ...string) {
 	t.Helper()
 	code, out := s.within(t, answerLimit, "doctor", "-o", "json")
-	var report struct{ Checks []doctor.Check }
+	var report struct{ Checks []doctor.Row }
 	require.NoError(t, json.NewDecoder(strings.NewReader(out)).Decode(&report)) // an error message may follow
-	named := slices.DeleteFunc(report.Checks, func(c doctor.Check) bool { return c.Name != name })
-	i := slices.IndexFunc(named, func(c doctor.Check) bool { return c.Result == want })
+	named := slices.DeleteFunc(report.Checks, func(c doctor.Row) bool { return c.Name != name })
+	i := slices.IndexFunc(named, func(c doctor.Row) bool { return c.Result == want })
 	if i < 0 {
 		t.Errorf("doctor's check %q is not %s: %v", name, want, named)
 		return
 	}
 	assertMentions(t, named[i].Message, words...)
-	if want == doctor.Failed {
+	if want == diag.Failed {
 		assert.Equal(t, fault.Config, code, "exit code of doctor")
 	}
 }

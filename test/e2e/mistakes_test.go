@@ -17,7 +17,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
-	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/doctor"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
@@ -61,7 +61,7 @@ func haltHeightWithoutWrapper(t *testing.T, s *scriptedSite) {
 
 // The probe passes, but leaves a migration only 80 seconds.
 func shortProbe(t *testing.T, s *scriptedSite) {
-	s.assertCheck(t, "liveness probe", doctor.Warning, "migrat")
+	s.assertCheck(t, "liveness probe", diag.Warning, "migrat")
 }
 
 func daemonNameWithoutCosmovisor(t *testing.T, s *scriptedSite) {
@@ -117,7 +117,7 @@ func pruneConfigMap(t *testing.T, s *scriptedSite) string {
 	s.release.values = append(s.release.values, "tuning.GAS_LIMIT=200000000")
 	s.helmUpgrade(t)
 	require.NotContains(t, s.kubectl(t, "get", "configmaps", "-o", "name"), name)
-	s.assertCheck(t, "references", doctor.Failed, name)
+	s.assertCheck(t, "references", diag.Failed, name)
 	return name
 }
 
@@ -127,7 +127,7 @@ func prunedBeforeUpgrade(t *testing.T, s *scriptedSite) {
 	s.planUpgrade(t, name, distantUpgrade)
 	s.requireRefused(t, []string{"upgrade", image}, pruned, "rollcall roll")
 	s.operate(t, fault.OK, "roll")
-	s.assertCheck(t, "references", doctor.OK)
+	s.assertCheck(t, "references", diag.OK)
 	s.upgrade(t, name, image, s.planHalt(t, name))
 }
 
@@ -199,7 +199,7 @@ func movedTag(t *testing.T, s *scriptedSite) {
 	out := s.operate(t, fault.TimedOut, "roll", validator(ordinal), "--ready-timeout=45s")
 	assert.Contains(t, out, "has moved")
 	assert.Regexp(t, `kubectl .*set image .*node=`+regexp.QuoteMeta(previous), out)
-	s.assertCheck(t, "image digests", doctor.Warning)
+	s.assertCheck(t, "image digests", diag.Warning)
 
 	s.setImage(t, previous)
 	s.operate(t, fault.OK, "roll", validator(ordinal), "--lock-wait=0s")

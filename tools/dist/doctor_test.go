@@ -21,6 +21,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/doctor"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/test/kubetest"
@@ -98,17 +99,17 @@ func (in installation) secret(name string, data map[string][]byte) {
 }
 
 // fix runs the commands that doctor prints for a check, and waits until the check passes.
-func (in installation) fix(name string) {
+func (in installation) fix(name diag.Check) {
 	in.t.Helper()
-	var result struct{ Checks []doctor.Check }
+	var result struct{ Checks []doctor.Row }
 	require.EventuallyWithT(in.t, func(t *assert.CollectT) {
 		out, _ := in.plugin("-n", in.ns, "doctor", "-o", "json")
 		result.Checks = nil
 		require.NoError(t, json.Unmarshal([]byte(out), &result))
-		require.True(t, slices.ContainsFunc(result.Checks, func(c doctor.Check) bool { return c.Name == name && c.Result == doctor.Failed }), out)
+		require.True(t, slices.ContainsFunc(result.Checks, func(c doctor.Row) bool { return c.Name == name && c.Result == diag.Failed }), out)
 	}, time.Minute, 500*time.Millisecond)
 	for _, check := range result.Checks {
-		if check.Result == doctor.Failed {
+		if check.Result == diag.Failed {
 			require.Regexp(in.t, `\b(kubectl|helm) `, check.Fix, "the fix of %q is not a command", check.Name)
 		}
 		if check.Name != name {
@@ -124,7 +125,7 @@ func (in installation) fix(name string) {
 		output, err := shell.CombinedOutput()
 		require.NoError(in.t, err, "%s: %s", check.Fix, output)
 	}
-	in.says(in.ns, `(?m)^`+name+` +ok`)
+	in.says(in.ns, `(?m)^`+string(name)+` +ok`)
 }
 
 func (in installation) can(account string, request ...string) bool {

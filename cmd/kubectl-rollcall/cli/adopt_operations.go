@@ -1,13 +1,14 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
 	"strings"
 
 	"github.com/rollcall-dev/rollcall/internal/adopt"
-	"github.com/rollcall-dev/rollcall/internal/census/capability"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
@@ -39,6 +40,7 @@ func (notes *footnotes) addReason(reason string, fix remedy.Advice) string {
 // user must change first.
 func writeSupportedOperations(w io.Writer, caller remedy.Caller, nodes []adopt.Node) error {
 	var notes footnotes
+	answers := map[diag.Severity]string{diag.Failed: "no", diag.Unknown: "unknown"}
 	fmt.Fprintln(w)
 	table := newTable(w)
 	fmt.Fprintln(table, "NAME\tROLL\tUPGRADE\tRESYNC")
@@ -48,8 +50,8 @@ func writeSupportedOperations(w io.Writer, caller remedy.Caller, nodes []adopt.N
 			continue
 		}
 		fmt.Fprint(table, node.Name)
-		for _, prediction := range []capability.Prediction{supported.Roll, supported.Upgrade, supported.Resync} {
-			fmt.Fprintf(table, "\t%s%s", prediction.Support, notes.addReason(prediction.Reason, prediction.Advice))
+		for _, prediction := range []diag.Finding{supported.Roll, supported.Upgrade, supported.Resync} {
+			fmt.Fprintf(table, "\t%s%s", cmp.Or(answers[prediction.Severity], "yes"), notes.addReason(prediction.Message, prediction.Advice))
 		}
 		if supported.ResyncByJob {
 			fmt.Fprint(table, notes.addReason("without rollcall-node, a Job restores the data from an archive",

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rollcall-dev/rollcall/internal/adopt"
-	"github.com/rollcall-dev/rollcall/internal/census/capability"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
@@ -24,8 +24,8 @@ func TestOnlyADryRunOfAdoptNeedsNoCRDs(t *testing.T) {
 
 func TestAdoptPrintsEachNeededChangeOnce(t *testing.T) {
 	t.Parallel()
-	yes := capability.Prediction{Support: capability.Supported}
-	no := capability.Prediction{Support: capability.Unsupported, Reason: "no controller recreates pod seed under its name", Advice: remedy.Text("run the node in a StatefulSet")}
+	yes := diag.Finding{}
+	no := diag.Finding{Severity: diag.Failed, Message: "no controller recreates pod seed under its name", Advice: remedy.Text("run the node in a StatefulSet")}
 	works := &adopt.Operations{Roll: yes, Upgrade: yes, Resync: yes, ResyncByJob: true}
 	var out strings.Builder
 	require.NoError(t, writeSupportedOperations(&out, remedy.Caller{}, []adopt.Node{

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/rollcall-dev/rollcall/internal/adopt"
-	"github.com/rollcall-dev/rollcall/internal/census/capability"
 	"github.com/rollcall-dev/rollcall/internal/chain/adapters"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
@@ -57,7 +57,7 @@ func writeAdoption(w io.Writer, caller remedy.Caller, proposal *adopt.Proposal, 
 }
 
 // writeHazards prints the settings that could hinder a later upgrade or recovery, each with the advice that fixes it.
-func writeHazards(w io.Writer, caller remedy.Caller, hazards []adopt.Hazard) {
+func writeHazards(w io.Writer, caller remedy.Caller, hazards []diag.Finding) {
 	if len(hazards) > 0 {
 		fmt.Fprintf(w, "\n%s\n", colourize(w, yellow, "Hazards:"))
 	}
@@ -111,7 +111,7 @@ func describeAbilities(node adopt.Node) string {
 		return "-"
 	}
 	actions := []string{"watch"}
-	if node.Operations != nil && node.Operations.Roll.Support != capability.Unsupported {
+	if node.Operations != nil && node.Operations.Roll.Severity != diag.Failed {
 		actions = append(actions, "restart")
 	}
 	if node.Account != "" {

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rollcall-dev/rollcall/internal/adopt"
-	"github.com/rollcall-dev/rollcall/internal/census/capability"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 )
 
 func TestAdoptOffersOnlyNodesThatCanBeSpares(t *testing.T) {
@@ -22,7 +22,7 @@ func TestAdoptOffersOnlyNodesThatCanBeSpares(t *testing.T) {
 
 func TestAdoptListsWhatRollcallCanDoWithANode(t *testing.T) {
 	t.Parallel()
-	rolls, stays := &adopt.Operations{Roll: capability.Prediction{Support: capability.Supported}}, &adopt.Operations{Roll: capability.Prediction{Support: capability.Unsupported}}
+	rolls, stays := &adopt.Operations{Roll: diag.Finding{}}, &adopt.Operations{Roll: diag.Finding{Severity: diag.Failed}}
 	for want, v := range map[string]adopt.Node{
 		"-":                   {Role: adopt.Ignored},
 		"watch":               {Role: adopt.Validator, Operations: stays},

@@ -10,6 +10,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/doctor"
 	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/report"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/rbac"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
@@ -59,7 +60,7 @@ URLs and text that resembles a key are redacted. Names and addresses remain.`,
 			}
 			result := doctorResult{verbose: isVerbose(cmd)}
 			for _, check := range doctor.Run(ctx, session, contexts, o.network, account) {
-				result.Checks = append(result.Checks, check.For(callerFromFlags(cmd)))
+				result.Checks = append(result.Checks, doctor.Render(check, callerFromFlags(cmd)))
 			}
 			if ctx.Err() != nil { // after an interruption, the remaining checks fail too, so their results mean nothing
 				return fault.New(fault.Transient, "the checks were interrupted")
@@ -94,7 +95,7 @@ func otherMemberClusters(s *step.Session) []string {
 
 // doctorResult is the output of doctor.
 type doctorResult struct {
-	Checks []doctor.Check `json:"checks"`
+	Checks []doctor.Row `json:"checks"`
 
 	verbose bool // the text also lists the checks that have passed
 }
@@ -103,9 +104,9 @@ type doctorResult struct {
 func (r doctorResult) failureError() error {
 	var all, failed []string
 	for _, check := range r.Checks {
-		all = appendUnique(all, check.Name)
-		if check.Result == doctor.Failed {
-			failed = appendUnique(failed, check.Name)
+		all = appendUnique(all, string(check.Name))
+		if check.Result == diag.Failed {
+			failed = appendUnique(failed, string(check.Name))
 		}
 	}
 	if len(failed) == 0 {

@@ -7,25 +7,26 @@ import (
 	"strings"
 
 	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/doctor"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 )
 
 // severityStyles lists the word and the colour with which doctor prints each result of a check, the most serious first.
 var severityStyles = []struct {
 	word, colour string
-	results      []doctor.Result
+	results      []diag.Severity
 }{
-	{"failed", red, []doctor.Result{doctor.Failed}},
-	{"warning", yellow, []doctor.Result{doctor.Warning}},
-	{"unknown", yellow, []doctor.Result{doctor.Unknown}},
-	{"info", cyan, []doctor.Result{doctor.Absent, doctor.Differs}},
-	{"ok", green, []doctor.Result{doctor.OK}},
+	{"failed", red, []diag.Severity{diag.Failed}},
+	{"warning", yellow, []diag.Severity{diag.Warning}},
+	{"unknown", yellow, []diag.Severity{diag.Unknown}},
+	{"info", cyan, []diag.Severity{diag.Absent, diag.Info}},
+	{"ok", green, []diag.Severity{diag.OK}},
 }
 
 // writeText prints the checks as a table, ordered by severity. It pads the columns itself, because a tabwriter would count the colour codes as
 // text.
 func (r doctorResult) writeText(w io.Writer) error {
-	shown := slices.DeleteFunc(slices.Clone(r.Checks), func(c doctor.Check) bool { return c.Result == doctor.OK && !r.verbose })
+	shown := slices.DeleteFunc(slices.Clone(r.Checks), func(c doctor.Row) bool { return c.Result == diag.OK && !r.verbose })
 	width := len("CHECK")
 	for _, c := range shown {
 		width = max(width, len(c.Name))
@@ -37,7 +38,7 @@ func (r doctorResult) writeText(w io.Writer) error {
 		row("CHECK", padded("RESULT"), "MESSAGE")
 	}
 	// Without --verbose, a consequence has no row and no fix of its own.
-	isConsequence := func(c doctor.Check) bool { return c.Cause != "" && !r.verbose }
+	isConsequence := func(c doctor.Row) bool { return c.Cause != "" && !r.verbose }
 	for _, severity := range severityStyles {
 		names, findings := findingsWith(slices.DeleteFunc(slices.Clone(shown), isConsequence), severity.results)
 		for _, name := range names {
@@ -50,8 +51,8 @@ func (r doctorResult) writeText(w io.Writer) error {
 				}
 			}
 			for _, c := range shown {
-				if isConsequence(c) && c.Cause == name && slices.Contains(severity.results, c.Result) {
-					row("", padded(""), "  also fails: "+c.Name+": "+c.Message)
+				if isConsequence(c) && string(c.Cause) == name && slices.Contains(severity.results, c.Result) {
+					row("", padded(""), "  also fails: "+string(c.Name)+": "+c.Message)
 				}
 			}
 		}
@@ -65,12 +66,12 @@ func (r doctorResult) writeText(w io.Writer) error {
 
 // findingsWith selects the checks that have one of the given results. It returns the checks' names, and a map from each name to that
 // check's messages and advice.
-func findingsWith(checks []doctor.Check, results []doctor.Result) (names []string, findings map[string][]finding) {
+func findingsWith(checks []doctor.Row, results []diag.Severity) (names []string, findings map[string][]finding) {
 	findings = map[string][]finding{}
 	for _, c := range checks {
 		if slices.Contains(results, c.Result) {
-			names = appendUnique(names, c.Name)
-			findings[c.Name] = append(findings[c.Name], finding{c.Message, c.Fix})
+			names = appendUnique(names, string(c.Name))
+			findings[string(c.Name)] = append(findings[string(c.Name)], finding{c.Message, c.Fix})
 		}
 	}
 	return names, findings

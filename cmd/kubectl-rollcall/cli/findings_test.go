@@ -42,7 +42,7 @@ func TestANewReasonHasTheSameAdviceInEveryView(t *testing.T) {
 	check := doctor.Consensus(n, c, []int{0, 1})
 	for view, text := range map[string]string{
 		"status":  statusText(t, statusView{Network: n, census: c}),
-		"doctor":  check.Message + check.Fix,
+		"doctor":  check.Message + check.FullAdvice().String(),
 		"board":   fmt.Sprint(board.RenderCensus(n, c, nil).Advice),
 		"Drifted": drift.Find(n, c, drift.Options{}).Summary(),
 	} {

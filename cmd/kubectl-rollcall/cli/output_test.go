@@ -10,7 +10,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
-	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/doctor"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
@@ -46,7 +46,7 @@ func TestDoctorOutput(t *testing.T) {
 	require.Equal(t, fault.Config, fault.CodeOf(err))
 	var got doctorResult
 	require.NoError(t, json.Unmarshal([]byte(out), &got), "the result is complete although the command fails")
-	require.Equal(t, doctor.Failed, got.Checks[0].Result)
+	require.Equal(t, diag.Failed, got.Checks[0].Result)
 }
 
 func TestProfileListOutput(t *testing.T) {

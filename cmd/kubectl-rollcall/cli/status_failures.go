@@ -3,15 +3,14 @@ package cli
 import (
 	"context"
 	"io"
-	"maps"
 	"slices"
 	"strings"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
-
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/live"
+	"github.com/rollcall-dev/rollcall/internal/checkup"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -20,10 +19,10 @@ import (
 
 // podFailure explains why the pod of a chain node was not created, or why its container has exited or cannot work.
 type podFailure struct {
-	Pod     string               `json:"pod"`
-	Reason  workload.FailureKind `json:"reason"`
-	Message string               `json:"message"`
-	Next    string               `json:"next,omitempty"`
+	Pod     string      `json:"pod"`
+	Reason  diag.Reason `json:"reason"`
+	Message string      `json:"message"`
+	Next    string      `json:"next,omitempty"`
 
 	node string // the name of the node, if Next is set
 }
@@ -32,36 +31,30 @@ type podFailure struct {
 func (view statusView) readFailures(ctx context.Context, explainer *workload.Explainer) (failures []podFailure) {
 	ctx, cancel := context.WithTimeout(ctx, live.Timeout)
 	defer cancel()
-	var failingPods []*corev1.Pod
-	var workloads *workload.NodeStates
+	snapshot := checkup.Snapshot{Census: view.census, EditedSettings: view.StaleSettings, Explainer: explainer}
+	snapshot.Clients, snapshot.Network, snapshot.Now = explainer.Clients, view.Network, time.Now()
 	if view.census != nil {
-		failingPods, workloads = live.Suspects(view.census), view.census.NodeStates
+		snapshot.NodeStates = view.census.NodeStates
 	} else {
 		var err error
-		if workloads, err = workload.NewAllowingUnreadable(explainer.Clients, view.Network).List(ctx); err != nil {
+		if snapshot.NodeStates, err = workload.NewAllowingUnreadable(explainer.Clients, view.Network).List(ctx); err != nil {
 			return nil // the output already reports this error, as the reason why there is no live data
 		}
-		for _, ordinal := range slices.Sorted(maps.Keys(workloads.ByOrdinal)) {
-			if pod := workloads.ByOrdinal[ordinal].Pod; pod != nil && !workload.IsReady(pod) {
-				failingPods = append(failingPods, pod)
-			}
-		}
 	}
-	explanations := explainer.Explain(ctx, failingPods, time.Now())
-	for _, pod := range failingPods {
-		if explanation, ok := explanations[pod.Name]; ok {
-			failure := podFailure{Pod: explanation.Pod, Reason: explanation.Kind, Message: explanation.Text}
-			// The row of an unfinished change has its own advice, and so has the diagnosis of a halt.
-			if ordinal := workloads.OrdinalOf(pod); network.TransitionOf(view.Network, ordinal) == nil && view.fullDiagnosis == nil {
-				failure.node = workloads.Layout.Name(ordinal)
-				failure.Next = view.caller.Render(live.RepairAdvice(failure.node, pod, explanation, view.StaleSettings))
-			}
-			failures = append(failures, failure)
-		}
+	ordinalByPod := map[string]int{}
+	for ordinal, pod := range snapshot.NodeStates.Pods() {
+		ordinalByPod[pod.Name] = ordinal
 	}
-	creationFailures := workload.CreateFailures(ctx, explainer.Clients, workloads, workloads.ExpectedNodes())
-	for _, ordinal := range slices.Sorted(maps.Keys(creationFailures)) {
-		failures = append(failures, podFailure{Pod: creationFailures[ordinal].Pod, Reason: creationFailures[ordinal].Kind, Message: creationFailures[ordinal].Text})
+	for _, f := range snapshot.Run(ctx, checkup.Failures...) {
+		failure := podFailure{Pod: f.Subject(), Reason: f.Reason, Message: f.Message}
+		switch ordinal, podExists := ordinalByPod[failure.Pod]; {
+		case !podExists:
+			failure.Next = view.caller.Render(f.FullAdvice())
+		// The row of an unfinished change has its own advice, and so has the diagnosis of a halt.
+		case network.TransitionOf(view.Network, ordinal) == nil && view.fullDiagnosis == nil:
+			failure.node, failure.Next = snapshot.NodeStates.Layout.Name(ordinal), view.caller.Render(f.FullAdvice())
+		}
+		failures = append(failures, failure)
 	}
 	return failures
 }

@@ -5,6 +5,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/census/verdict"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -17,7 +18,7 @@ import (
 // verdictSummary is the evaluation of the network's health, in JSON and YAML output.
 type verdictSummary struct {
 	State           verdict.State `json:"state"`
-	Reason          census.Reason `json:"reason"`
+	Reason          diag.Reason   `json:"reason"`
 	Message         string        `json:"message"`
 	Expected        int           `json:"expected"`
 	Signing         int           `json:"signing"`
@@ -64,9 +65,9 @@ func liveNodes(c *census.Census, v census.Validator) (nodes []liveNode) {
 
 // haltCause is the diagnosis of a halt.
 type haltCause struct {
-	Cause   census.Cause `json:"cause"`
-	Message string       `json:"message"`
-	Next    string       `json:"next"`
+	Cause   diag.Reason `json:"cause"`
+	Message string      `json:"message"`
+	Next    string      `json:"next"`
 }
 
 // withLiveValues copies the live data into the exported fields, for JSON and YAML output. Users often share such output, so the credentials in
@@ -86,8 +87,8 @@ func (view statusView) withLiveValues() statusView {
 		view.Remedies = append(view.Remedies, view.caller.Remedies(suggested.Reason, remedy.Command(suggested.RemedyAction).Advice())...)
 	}
 	if diagnosis := view.fullDiagnosis; diagnosis != nil {
-		view.Diagnosis = &haltCause{diagnosis.Cause, diagnosis.Message, view.caller.Render(diagnosis.FullAdvice())}
-		view.Remedies = append(view.Remedies, view.caller.Remedies(string(diagnosis.Cause), diagnosis.FullAdvice())...)
+		view.Diagnosis = &haltCause{diagnosis.Reason, diagnosis.Message, view.caller.Render(diagnosis.FullAdvice())}
+		view.Remedies = append(view.Remedies, view.caller.Remedies(string(diagnosis.Reason), diagnosis.FullAdvice())...)
 	}
 	dashboard := view.dashboardView()
 	observed, evaluation := view.census, dashboard.Verdict
@@ -102,7 +103,7 @@ func (view statusView) withLiveValues() statusView {
 	view.Live = &liveStatus{
 		Height:     observed.Height,
 		Halted:     evaluation.State == verdict.Halted,
-		Health:     evaluation.Chain.Verdict,
+		Health:     census.VerdictOf(evaluation.Chain),
 		Validators: []liveValidator{},
 		Followers:  view.liveFollowers(),
 	}
@@ -112,7 +113,7 @@ func (view statusView) withLiveValues() statusView {
 		view.Live.Validators = append(view.Live.Validators, liveValidator{
 			Name: layout.Name(v.Ordinal), Address: v.Identity.Address, State: v1alpha1.BondState(v.StakingRecord.Status),
 			Power: v.Power(), Signing: evaluated.IsSigning(), Standing: evaluated.SigningState,
-			Health: evaluated.Finding.Verdict, Nodes: liveNodes(observed, v),
+			Health: census.VerdictOf(evaluated.Finding), Nodes: liveNodes(observed, v),
 			Cluster: layout.Cluster(v.Ordinal), Unknown: observed.IsPodUnknown(v),
 		})
 	}

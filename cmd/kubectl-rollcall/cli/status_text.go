@@ -17,6 +17,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/board"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/census/verdict"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
@@ -163,7 +164,7 @@ func (view statusView) writeValidatorRows(w io.Writer, n *v1alpha1.ValidatorNetw
 		view.writeAdviceRow(v.Ordinal, v.Finding, row)
 	}
 	for _, f := range view.census.KeyFindings(n) {
-		row("Key", colourize(w, yellow, f.Node+": "+f.Message))
+		row("Key", colourize(w, yellow, f.Subject()+": "+f.Message))
 		row("", view.caller.Render(f.FullAdvice()))
 	}
 }
@@ -171,9 +172,9 @@ func (view statusView) writeValidatorRows(w io.Writer, n *v1alpha1.ValidatorNetw
 // writeAdviceRow prints the advice for a chain node's problem. It prints nothing for a chain node with a transition (an unfinished change,
 // such as a restart), because the transition's own row has the advice. The advice for a lost Kubernetes node or an overdue pod is printed
 // even during a transition.
-func (view statusView) writeAdviceRow(ordinal int, problem census.Finding, row func(label, text string)) {
+func (view statusView) writeAdviceRow(ordinal int, problem diag.Finding, row func(label, text string)) {
 	isPodLost := problem.Reason == census.ReasonNodeLost || problem.Reason == census.ReasonPodOverdue
-	hasOtherAdvice := network.TransitionOf(view.Network, ordinal) != nil || view.hasRepairAdvice(problem.Node)
+	hasOtherAdvice := network.TransitionOf(view.Network, ordinal) != nil || view.hasRepairAdvice(problem.Subject())
 	if !problem.FullAdvice().IsEmpty() && (isPodLost || !hasOtherAdvice) {
 		row("", view.caller.Render(problem.FullAdvice()))
 	}

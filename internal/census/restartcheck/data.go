@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
@@ -92,9 +93,9 @@ func (c Checker) StorageStatus(
 }
 
 // checkDataSurvives checks that the chain data and priv_validator_state.json outlive the pod, and that the new pod finds them.
-func (in *checkInput) checkDataSurvives(ctx context.Context) (Result, error) {
+func (in *checkInput) checkDataSurvives(ctx context.Context) (diag.Finding, error) {
 	if in.nodeState.Pod == nil || in.OnlyStops && hasNothingToLose(in.nodeState.Pod) {
-		return Result{}, nil
+		return diag.Finding{}, nil
 	}
 	nextRevision := in.Revision
 	if in.OnlyStops {
@@ -106,14 +107,14 @@ func (in *checkInput) checkDataSurvives(ctx context.Context) (Result, error) {
 		locations.from, err = in.storageOfRunningPod(ctx)
 	}
 	if err != nil {
-		return Result{}, err
+		return diag.Finding{}, err
 	}
 	result := in.checkLocations(locations)
-	if inspected := in.checkInspections(locations.from); result.Verdict != Refused && inspected.Verdict != OK {
+	if inspected := in.checkInspections(locations.from); result.Severity != diag.Failed && inspected.Severity != diag.OK {
 		result = inspected
 	}
-	if result.Verdict != OK && IsDataLossAccepted(in.Network, in.NodeStates.Layout.Name(in.Ordinal)) {
-		return Result{Verdict: Warning, Message: result.Message + "; the annotation " + AcceptDataLossAnnotation + " accepts a loss",
+	if result.Severity != diag.OK && IsDataLossAccepted(in.Network, in.NodeStates.Layout.Name(in.Ordinal)) {
+		return diag.Finding{Severity: diag.Warning, Message: result.Message + "; the annotation " + AcceptDataLossAnnotation + " accepts a loss",
 			Advice: remedy.Text("remove the annotation after the restart")}, nil
 	}
 	return result, nil
@@ -130,7 +131,7 @@ func (in *checkInput) storageOfRunningPod(ctx context.Context) (storage, error) 
 
 // checkLocations judges a restart by the specs and by earlier restarts. An earlier restart outweighs the specs, which show neither
 // symbolic links nor what a start script deletes.
-func (in *checkInput) checkLocations(locations dataLocations) Result {
+func (in *checkInput) checkLocations(locations dataLocations) diag.Finding {
 	name, sameLocation := in.NodeStates.Layout.Name(in.Ordinal), dataLocations{locations.from, locations.from}
 	// Suppose that the running pod keeps its data in an emptyDir, and that the new pod template mounts a persistent
 	// volume instead. The restart still loses the data, because nothing copies it to that volume. Another node may have
@@ -139,14 +140,14 @@ func (in *checkInput) checkLocations(locations dataLocations) Result {
 	if !in.isKnownToSurvive(sameLocation) && (locations.from.persistence == ephemeral || in.storageStatusOf(sameLocation).LostBy != "") {
 		locations = sameLocation
 	}
-	result := Result{Verdict: Refused, Advice: PersistDataAdvice(in.Network, name)}
+	result := diag.Finding{Severity: diag.Failed, Advice: PersistDataAdvice(in.Network, name)}
 	switch lostBy := in.storageStatusOf(locations).LostBy; {
 	case in.isKnownToSurvive(locations):
-		return Result{}
+		return diag.Finding{}
 	case locations.from.persistence == ephemeral:
 		result.Message = locations.from.problem + ", so a new pod loses the chain data and the signing state"
 	case in.OnlyStops:
-		return Result{}
+		return diag.Finding{}
 	case locations.to.persistence == ephemeral:
 		result.Message = "in the pending pod template, " + locations.to.problem
 		result.Advice = remedy.New("correct the mount or --home in the pod template, or accept the loss of the data: %s",
@@ -155,9 +156,9 @@ func (in *checkInput) checkLocations(locations dataLocations) Result {
 		result.Message = lostBy + " has lost its chain data in a restart with the same mounts"
 		result.Advice = remedy.New("if that node was reset on purpose, only set the annotation; otherwise %s", result.Advice)
 	case locations.keepsDataBySpec():
-		return Result{}
+		return diag.Finding{}
 	default:
-		return Result{Verdict: Unknown, Message: "no restart has shown yet that a new pod keeps the data on its volume, so one node restarts first"}
+		return diag.Finding{Severity: diag.Unknown, Message: "no restart has shown yet that a new pod keeps the data on its volume, so one node restarts first"}
 	}
 	return result
 }

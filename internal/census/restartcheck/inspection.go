@@ -8,6 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/rollcall-dev/rollcall/internal/chain/adapters"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/kube/inspector"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
@@ -63,22 +64,26 @@ func (c Checker) AnyNeedsInspection(ctx context.Context) bool {
 }
 
 // checkInspections checks that the deletion of the running pod erases nothing.
-func (in *checkInput) checkInspections(running storage) Result {
+func (in *checkInput) checkInspections(running storage) diag.Finding {
 	pod := in.nodeState.Pod
 	if !in.needsEvidence(running) || hasNothingToLose(pod) || inspector.HistoryOf(pod, inspector.Persistent).Passed() {
-		return Result{}
+		return diag.Finding{}
 	}
 	kind := in.InspectionKind(pod)
 	history := inspector.HistoryOf(pod, kind)
 	switch {
 	case history.Passed(), kind == inspector.Scratch && !running.hasScratchVolume:
-		return Result{}
+		return diag.Finding{}
 	case history.Problem != "":
-		return Result{Verdict: Refused, NeedsInspection: history.IsDue(in.Now),
+		refusal := diag.Finding{Severity: diag.Failed,
 			Message: "the deletion of the pod would lose the chain data or the signing state: " + history.Problem,
 			Advice:  PersistDataAdvice(in.Network, in.NodeStates.Layout.Name(in.Ordinal))}
+		if history.IsDue(in.Now) {
+			refusal.Reason = ReasonInspectionDue
+		}
+		return refusal
 	}
-	return Result{Verdict: Unknown, NeedsInspection: true,
+	return diag.Finding{Severity: diag.Unknown, Reason: ReasonInspectionDue,
 		Message: "the pod's spec does not show where the node keeps its data",
 		Advice: remedy.New("a run inspects the volumes before it deletes the pod; if that is not permitted, run as a cluster administrator: %s",
 			remedy.ApplyRBAC())}

@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -19,38 +20,34 @@ import (
 // This file checks that a validator's next pod mounts the Secret with its consensus key.
 
 // CheckFirstPodKeyMount checks the key mount for a validator that a scale-up is about to start for the first time.
-func (c Checker) CheckFirstPodKeyMount(ctx context.Context, ordinal int) (Result, error) {
+func (c Checker) CheckFirstPodKeyMount(ctx context.Context, ordinal int) (diag.Finding, error) {
 	c.NodeStates = c.NodeStates.WithValidator(ordinal)
-	return c.Check(ctx, KeyMountCheck, Restart{Ordinal: ordinal, Revision: c.NodeStates.ByOrdinal[ordinal].NextPodRevision})
+	return c.Check(ctx, diag.KeyMount, Restart{Ordinal: ordinal, Revision: c.NodeStates.ByOrdinal[ordinal].NextPodRevision})
 }
 
 // RequireFirstPodHasKey is like CheckFirstPodKeyMount, but returns a fault.Refused error if the check fails.
 func (c Checker) RequireFirstPodHasKey(ctx context.Context, ordinal int) error {
 	result, err := c.CheckFirstPodKeyMount(ctx, ordinal)
-	if result.Verdict != Refused {
-		return err
-	}
-	return fault.New(fault.Refused, "%s is not started, because the check %q has failed", result.Nodes[0], result.Check).
-		Because("%s", result.Message).WithAdvice("%s", result.Advice)
+	return cmp.Or(err, Refusal(result, "started"))
 }
 
 // checkKeyMount checks that the new pod gets its validator's key. A key can also come from a CSI driver, an injector
 // or the data volume. A missing mount is therefore a problem only if the node's previous pod had the mount, or if the
 // pod template mounts the keys of other validators.
-func (in *checkInput) checkKeyMount(ctx context.Context) (Result, error) {
+func (in *checkInput) checkKeyMount(ctx context.Context) (diag.Finding, error) {
 	layout := in.NodeStates.Layout
 	// Skip the nodes that need no key Secret: auxiliary nodes (such as sentries), validators whose public key is stated
 	// in the spec, and validators that a user has removed for good.
 	if roster.IsAuxiliary(in.Ordinal) || layout.PublicKey(in.Ordinal) != nil || layout.IsRetired(in.Ordinal) {
-		return Result{}, nil
+		return diag.Finding{}, nil
 	}
 	nextPod, err := in.PodFromRevision(ctx, in.Ordinal, in.Revision)
 	if err != nil || in.mountsKey(nextPod, in.Ordinal) {
-		return Result{}, err
+		return diag.Finding{}, err
 	}
 	previous, err := in.podFromPreviousRevision(ctx)
 	if err != nil {
-		return Result{}, err
+		return diag.Finding{}, err
 	}
 	mountWasRemoved, mountsOnlyOtherKeys := previous != nil && in.mountsKey(previous, in.Ordinal), in.mountsOtherKey(nextPod)
 	// A node that has already run without the mount might get its key in another way. That is unlikely with
@@ -58,26 +55,26 @@ func (in *checkInput) checkKeyMount(ctx context.Context) (Result, error) {
 	// be ready.
 	mayHaveOtherSource := previous != nil && (workload.IsReady(in.nodeState.Pod) || !runsRollcallNode(nextPod))
 	if !mountWasRemoved && (!mountsOnlyOtherKeys || mayHaveOtherSource) {
-		return Result{}, nil
+		return diag.Finding{}, nil
 	}
 	secret, needed, err := in.neededSecret(ctx, nextPod)
 	if err != nil || !needed {
-		return Result{}, err
+		return diag.Finding{}, err
 	}
 	if mountWasRemoved {
 		keySource, err := in.findReplacementKeySource(ctx, previous, nextPod, mountsOnlyOtherKeys)
 		if err != nil {
-			return Result{}, err
+			return diag.Finding{}, err
 		}
 		if keySource != "" {
-			return Result{
-				Verdict: Warning, Message: fmt.Sprintf("%s, so the key must come from %s", in.describeUnmounted(), keySource),
+			return diag.Finding{
+				Severity: diag.Warning, Message: fmt.Sprintf("%s, so the key must come from %s", in.describeUnmounted(), keySource),
 				Advice: remedy.Text("check that before the restart"),
 			}, nil
 		}
 	}
 	advice, err := in.adviseMount(ctx, nextPod, secret)
-	return Result{Verdict: Refused, Message: in.describeUnmounted(), Advice: advice}, err
+	return diag.Finding{Severity: diag.Failed, Message: in.describeUnmounted(), Advice: advice}, err
 }
 
 func runsRollcallNode(pod *corev1.Pod) bool { return nodepod.UsesWrapper(workload.NodeContainer(pod)) }

@@ -15,6 +15,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -81,7 +82,7 @@ func TestWhichTemplateLacksTheKey(t *testing.T) {
 	for name, c := range map[string]struct {
 		running, pending string
 		remote           bool
-		want             Verdict
+		want             diag.Severity
 	}{
 		"an unchanged mount":       {running: keyTemplate(managed, both), pending: keyTemplate(managed, both)},
 		"another mount":            {running: keyTemplate(script, both), pending: subPath(both, `subPathExpr: "$(POD)/private"`)},
@@ -95,21 +96,21 @@ func TestWhichTemplateLacksTheKey(t *testing.T) {
 			running: keyTemplate(managed, own), pending: keyTemplate(managed, "secret: {secretName: v-1, items: [{key: public, path: public}]}"), remote: true,
 		},
 
-		"a move to a CSI driver":   {running: keyTemplate(managed, both), pending: keyTemplate(managed, csi), want: Warning},
-		"a move to an injector":    {running: keyTemplate(script, own), pending: injected, want: Warning},
-		"a move to the volume":     {running: keyTemplate(script+", --keys, /secrets", own), pending: keyTemplate(script, ""), want: Warning},
-		"a move to another Secret": {running: keyTemplate(managed, both), pending: keyTemplate(managed, projection("v-0", "renamed")), want: Warning},
+		"a move to a CSI driver":   {running: keyTemplate(managed, both), pending: keyTemplate(managed, csi), want: diag.Warning},
+		"a move to an injector":    {running: keyTemplate(script, own), pending: injected, want: diag.Warning},
+		"a move to the volume":     {running: keyTemplate(script+", --keys, /secrets", own), pending: keyTemplate(script, ""), want: diag.Warning},
+		"a move to another Secret": {running: keyTemplate(managed, both), pending: keyTemplate(managed, projection("v-0", "renamed")), want: diag.Warning},
 
-		"a removed Secret":           {running: keyTemplate(managed, both), pending: keyTemplate(managed, onlyFirst), want: Refused},
-		"that and another flag":      {running: keyTemplate(script, both), pending: keyTemplate(script+", --keyring", onlyFirst), want: Refused},
-		"a removed volume":           {running: keyTemplate(script, own), pending: keyTemplate(script+", --pruning", ""), want: Refused},
-		"a removed subPath":          {running: subPath(own, "subPath: private"), pending: subPath(own, "subPath: node"), want: Refused},
-		"a misspelled Secret":        {running: keyTemplate(managed, own), pending: keyTemplate(managed, "secret: {secretName: v1, optional: true}"), want: Refused},
-		"another validator's Secret": {running: keyTemplate(script, own), pending: keyTemplate(script, "secret: {secretName: v-0}"), want: Refused},
-		"a removed public key":       {running: keyTemplate(managed, both), pending: keyTemplate(managed, onlyFirst), remote: true, want: Refused},
-		"a pod that lacks it now":    {running: keyTemplate(managed, onlyFirst), pending: keyTemplate(managed, onlyFirst), want: Refused},
+		"a removed Secret":           {running: keyTemplate(managed, both), pending: keyTemplate(managed, onlyFirst), want: diag.Failed},
+		"that and another flag":      {running: keyTemplate(script, both), pending: keyTemplate(script+", --keyring", onlyFirst), want: diag.Failed},
+		"a removed volume":           {running: keyTemplate(script, own), pending: keyTemplate(script+", --pruning", ""), want: diag.Failed},
+		"a removed subPath":          {running: subPath(own, "subPath: private"), pending: subPath(own, "subPath: node"), want: diag.Failed},
+		"a misspelled Secret":        {running: keyTemplate(managed, own), pending: keyTemplate(managed, "secret: {secretName: v1, optional: true}"), want: diag.Failed},
+		"another validator's Secret": {running: keyTemplate(script, own), pending: keyTemplate(script, "secret: {secretName: v-0}"), want: diag.Failed},
+		"a removed public key":       {running: keyTemplate(managed, both), pending: keyTemplate(managed, onlyFirst), remote: true, want: diag.Failed},
+		"a pod that lacks it now":    {running: keyTemplate(managed, onlyFirst), pending: keyTemplate(managed, onlyFirst), want: diag.Failed},
 		"a removed entry": {
-			running: keyTemplate(managed, own), pending: keyTemplate(managed, "secret: {secretName: v-1, items: [{key: public, path: public}]}"), want: Refused,
+			running: keyTemplate(managed, own), pending: keyTemplate(managed, "secret: {secretName: v-1, items: [{key: public, path: public}]}"), want: diag.Failed,
 		},
 	} {
 		entry := "private"
@@ -117,7 +118,7 @@ func TestWhichTemplateLacksTheKey(t *testing.T) {
 			entry = "public"
 		}
 		checker := keyChecker(t, c.running, c.pending, entry)
-		require.Equal(t, c.want, verdict(t, checker, KeyMountCheck, Restart{Ordinal: 1, Revision: "new"}), name)
+		require.Equal(t, c.want, verdict(t, checker, diag.KeyMount, Restart{Ordinal: 1, Revision: "new"}), name)
 	}
 }
 
@@ -126,8 +127,8 @@ func TestAReportNamesTheValidatorAndItsMissingMount(t *testing.T) {
 	c := keyChecker(t, keyTemplate("rollcall-node", projection("v-0", "v-1")), keyTemplate("rollcall-node", projection("v-0")), "private")
 	var lines []string
 	for _, r := range c.Report(t.Context(), PossibleRestarts(c.NodeStates, roster.Ordinals{0, 1})) {
-		if r.Check == KeyMountCheck {
-			lines = append(lines, r.Text(), r.Advice.String())
+		if r.Check == diag.KeyMount {
+			lines = append(lines, r.Text().String(), r.Advice.String())
 		}
 	}
 	require.Equal(t, []string{

@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	podresource "k8s.io/component-helpers/resource"
 
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
@@ -24,26 +25,26 @@ import (
 const skipAdmissionAnnotation = "rollcall.dev/skip-admission-check"
 
 // checkPodAdmission checks by a dry run that the API server would create the new pod.
-func (in *checkInput) checkPodAdmission(ctx context.Context) (Result, error) {
+func (in *checkInput) checkPodAdmission(ctx context.Context) (diag.Finding, error) {
 	if in.nodeState.Pod == nil || !in.NodeStates.Layout.HasPodTemplate(in.Ordinal) {
-		return Result{}, nil
+		return diag.Finding{}, nil
 	}
 	if in.Network.Annotations[skipAdmissionAnnotation] == "true" {
-		return Result{Verdict: Unknown, Message: "not checked because of the annotation " + skipAdmissionAnnotation}, nil
+		return diag.Finding{Severity: diag.Unknown, Message: "not checked because of the annotation " + skipAdmissionAnnotation}, nil
 	}
 	template, err := in.PodFromRevision(ctx, in.Ordinal, in.Revision)
 	if err != nil {
-		return Result{}, err
+		return diag.Finding{}, err
 	}
 	if dryRunErr := workload.DryRunReplacementPod(ctx, in.Clients, in.NodeStates, in.Ordinal, template, in.Image); dryRunErr != nil {
 		return in.classifyDryRunError(ctx, dryRunErr), nil
 	}
-	return Result{}, nil
+	return diag.Finding{}, nil
 }
 
 // classifyDryRunError decides whether the workload's controller would get the same error as the dry run. If so, it
 // refuses the restart.
-func (in *checkInput) classifyDryRunError(ctx context.Context, dryRunErr error) Result {
+func (in *checkInput) classifyDryRunError(ctx context.Context, dryRunErr error) diag.Finding {
 	// Remove the pod's name from the message, so that Checker.Report can merge the results of nodes with the same cause.
 	text := strings.TrimPrefix(dryRunErr.Error(), `pods "`+in.nodeState.Pod.Name+`" is forbidden: `)
 	advice := remedy.New("%s, then %s", workload.CreateFailureAdvice(text), remedy.RunCommandAgain)
@@ -56,17 +57,17 @@ func (in *checkInput) classifyDryRunError(ctx context.Context, dryRunErr error) 
 			return notChecked(err)
 		}
 		if fitsAfterDeletion(oldPod, parseQuantities(quota[1]), parseQuantities(quota[2]), parseQuantities(quota[3])) {
-			return Result{}
+			return diag.Finding{}
 		}
 	case isAdmissionRejection(dryRunErr):
 		advice = remedy.New("%s; if the rule exempts the workload's controller, annotate the ValidatorNetwork with %s=true",
 			advice, skipAdmissionAnnotation)
 	case apierrors.IsForbidden(dryRunErr):
-		return Result{Verdict: Unknown, Message: "not checked without the optional permission to create pods"}
+		return diag.Finding{Severity: diag.Unknown, Message: "not checked without the optional permission to create pods"}
 	default:
 		return notChecked(dryRunErr)
 	}
-	return Result{Verdict: Refused, Message: "the API server would refuse its new pod: " + text, Advice: advice}
+	return diag.Finding{Severity: diag.Failed, Message: "the API server would refuse its new pod: " + text, Advice: advice}
 }
 
 // isAdmissionRejection reports whether an error comes from validation or admission control. It also matches the text,

@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apiequality "k8s.io/apimachinery/pkg/api/equality"
 
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
@@ -24,10 +25,10 @@ const migrationTime = 30 * time.Minute
 
 // checkLivenessProbe warns if the kubelet would kill the node before it can finish the store migrations of an
 // upgrade.
-func (in *checkInput) checkLivenessProbe(ctx context.Context) (Result, error) {
+func (in *checkInput) checkLivenessProbe(ctx context.Context) (diag.Finding, error) {
 	pod, err := in.PodFromRevision(ctx, in.Ordinal, in.Revision)
 	if err != nil {
-		return Result{}, err
+		return diag.Finding{}, err
 	}
 	container := workload.NodeContainer(pod)
 	kind, probe := "liveness", container.LivenessProbe
@@ -35,9 +36,9 @@ func (in *checkInput) checkLivenessProbe(ctx context.Context) (Result, error) {
 		kind, probe = "startup", container.StartupProbe
 	}
 	if probe == nil || timeUntilProbeFails(probe) >= migrationTime {
-		return Result{}, nil
+		return diag.Finding{}, nil
 	}
-	return Result{Verdict: Warning, Message: fmt.Sprintf("the %s probe kills a node that needs more than %s to start, as in the migration of an upgrade",
+	return diag.Finding{Severity: diag.Warning, Message: fmt.Sprintf("the %s probe kills a node that needs more than %s to start, as in the migration of an upgrade",
 		kind, timeUntilProbeFails(probe)),
 		Advice: remedy.New("set a startupProbe with periodSeconds: 10 and failureThreshold: 360, then run: %s", remedy.Roll())}, nil
 }

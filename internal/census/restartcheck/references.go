@@ -8,6 +8,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
@@ -16,11 +17,11 @@ import (
 // Secret or other object. It checks the same for the revision that a rollback would restore.
 
 // checkReferences checks that no object is missing that the new pod needs in order to start.
-func (in *checkInput) checkReferences(ctx context.Context) (Result, error) {
+func (in *checkInput) checkReferences(ctx context.Context) (diag.Finding, error) {
 	missing, unreadable, err := in.findMissingReference(ctx, in.Revision)
 	switch {
 	case err != nil:
-		return Result{}, err
+		return diag.Finding{}, err
 	case missing != "" && in.Revision != "" && in.Revision != in.nodeState.TemplateRevision:
 		advice := remedy.New("restore it, or deploy the pending pod template first: %s", remedy.Roll())
 		// An operation that edits the workload may be an upgrade. The advice above is a rolling restart, but Rollcall
@@ -29,16 +30,16 @@ func (in *checkInput) checkReferences(ctx context.Context) (Result, error) {
 			advice = remedy.New("%s; if the height is too near for that, put the new image into the pod template, and %s",
 				advice, remedy.RunCommandAgain)
 		}
-		return Result{Verdict: Refused, Message: fmt.Sprintf("a new pod of revision %s cannot start, because %s", in.Revision, missing),
+		return diag.Finding{Severity: diag.Failed, Message: fmt.Sprintf("a new pod of revision %s cannot start, because %s", in.Revision, missing),
 			Advice: advice}, nil
 	case missing != "":
-		return Result{Verdict: Refused, Message: "a new pod with the current template cannot start, because " + missing,
+		return diag.Finding{Severity: diag.Failed, Message: "a new pod with the current template cannot start, because " + missing,
 			Advice: remedy.New("restore it or %s, then %s", remedy.FixTemplate.WithText("correct the pod template"), remedy.RunCommandAgain)}, nil
 	case len(unreadable) > 0:
-		return Result{Verdict: Unknown, Message: "no permission to check that these objects exist: " + strings.Join(unreadable, ", "),
+		return diag.Finding{Severity: diag.Unknown, Message: "no permission to check that these objects exist: " + strings.Join(unreadable, ", "),
 			Advice: remedy.New("an administrator of the namespace can check them with: %s", remedy.Doctor())}, nil
 	}
-	return Result{}, nil
+	return diag.Finding{}, nil
 }
 
 // findMissingReference describes the first missing object or data key that a revision requires. It also lists the
@@ -89,24 +90,24 @@ func (in *checkInput) withMountedVolumesOnly(pod corev1.PodSpec) *corev1.PodSpec
 // Suppose that the previous revision needs a ConfigMap that was deleted. A rollback is then impossible, but the check
 // only warns. A refusal would keep the node on a revision that cannot start again, and deploying the new revision
 // repairs that.
-func (in *checkInput) checkRollback(ctx context.Context) (Result, error) {
+func (in *checkInput) checkRollback(ctx context.Context) (diag.Finding, error) {
 	mayNeedRollback := in.RollbackRevision != "" && in.RollbackRevision != in.Revision
 	if in.nodeState.PrunesRevisions {
-		result := Result{Verdict: Warning, Message: "with revisionHistoryLimit: 0, Kubernetes deletes the revision that a rollback needs",
+		result := diag.Finding{Severity: diag.Warning, Message: "with revisionHistoryLimit: 0, Kubernetes deletes the revision that a rollback needs",
 			Advice: remedy.New("remove revisionHistoryLimit from the %s's manifest, or roll with --no-rollback",
 				in.NodeStates.Layout.Workload(in.Ordinal).Kind)}
 		if mayNeedRollback {
-			result.Verdict = Refused
+			result.Severity = diag.Failed
 		}
 		return result, nil
 	}
 	if !mayNeedRollback {
-		return Result{}, nil
+		return diag.Finding{}, nil
 	}
 	missing, _, err := in.findMissingReference(ctx, in.RollbackRevision)
 	if missing == "" {
-		return Result{}, err
+		return diag.Finding{}, err
 	}
-	return Result{Verdict: Warning, Message: "the running revision cannot be restored, because " + missing,
+	return diag.Finding{Severity: diag.Warning, Message: "the running revision cannot be restored, because " + missing,
 		Advice: remedy.Text("if the first node fails, revert the change with your deployment tool, and roll that node again")}, nil
 }

@@ -7,6 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
@@ -17,21 +18,21 @@ import (
 // run at the same time, the validator could double-sign.
 
 // checkPodReplacement checks that the workload starts exactly one new pod, after the old pod has stopped.
-func (in *checkInput) checkPodReplacement(context.Context) (Result, error) {
+func (in *checkInput) checkPodReplacement(context.Context) (diag.Finding, error) {
 	if blocker := in.nodeState.RestartBlocker; blocker != nil {
-		return Result{Verdict: Refused, Message: blocker.Err.Error(), Advice: blocker.Advice}, nil //nolint:nilerr // it is the result, not a failure to check
+		return diag.Finding{Severity: diag.Failed, Message: blocker.Err.Error(), Advice: blocker.Advice}, nil //nolint:nilerr // it is the result, not a failure to check
 	}
-	return Result{}, nil
+	return diag.Finding{}, nil
 }
 
 // checkUnguardedRestarts warns if a validator runs in a Deployment. Kubernetes restarts such a pod after any edit of
 // the pod template, without Rollcall's check that the chain keeps its quorum.
-func (in *checkInput) checkUnguardedRestarts(ctx context.Context) (Result, error) {
+func (in *checkInput) checkUnguardedRestarts(ctx context.Context) (diag.Finding, error) {
 	if in.NodeStates.Layout.Workload(in.Ordinal).Kind != roster.Deployment || roster.IsFollower(in.Ordinal) {
-		return Result{}, nil
+		return diag.Finding{}, nil
 	}
-	result := Result{
-		Verdict: Warning, Message: "an edit of a Deployment's pod template, as by helm upgrade, restarts its pod without a quorum check",
+	result := diag.Finding{
+		Severity: diag.Warning, Message: "an edit of a Deployment's pod template, as by helm upgrade, restarts its pod without a quorum check",
 		Advice: remedy.New("edit one validator at a time, and after each run: %s", remedy.Verify()),
 	}
 	exclusive, err := in.hasExclusiveClaim(ctx)

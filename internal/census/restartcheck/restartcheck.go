@@ -9,12 +9,11 @@ package restartcheck
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -22,95 +21,39 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// CheckName identifies a check. The doctor command prints it.
-type CheckName string
-
-// The names of the checks.
-const (
-	DataCheck              CheckName = "data directory"     // whether the chain data outlives the pod
-	WorkloadOwnerCheck     CheckName = "workload owner"     // whether a Kubernetes operator controls the workload
-	ReplacementCheck       CheckName = "pod replacement"    // whether the old pod stops before the new pod starts
-	UnguardedRestartsCheck CheckName = "unguarded restarts" // whether Kubernetes restarts the pod without Rollcall's quorum check
-	ReferencesCheck        CheckName = "references"         // whether the ConfigMaps, Secrets and claims of the new pod exist
-	KeyMountCheck          CheckName = "key mount"          // whether the new pod gets the consensus key
-	SchedulingCheck        CheckName = "scheduling"         // whether a Kubernetes node would accept the new pod
-	AdmissionCheck         CheckName = "pod creation"       // whether the API server would admit the new pod
-	RollbackCheck          CheckName = "rollback"           // whether the previous revision could be restored
-	LivenessCheck          CheckName = "liveness probe"     // whether the probes leave time for a slow start
-	VolumeOwnershipCheck   CheckName = "volume ownership"   // whether fsGroup makes the kubelet change the owner of every file
-	PullPolicyCheck        CheckName = "pull policy"        // whether the pod can start without its image registry
-	DigestsCheck           CheckName = "image digests"      // whether an image tag has the same digest on all nodes
-)
-
 var checks = []struct {
-	name CheckName
-	run  func(*checkInput, context.Context) (Result, error)
+	name diag.Check
+	run  func(*checkInput, context.Context) (diag.Finding, error)
 	// passed is the message for a check that finds no problem; empty to print nothing.
 	passed string
 	// refuses is true if a failure of the check prevents the restart, and false if the check only warns.
 	refuses bool
 }{
-	{DataCheck, (*checkInput).checkDataSurvives, "the chain data outlives the pods", true},
-	{ReplacementCheck, (*checkInput).checkPodReplacement, "", true},
-	{WorkloadOwnerCheck, (*checkInput).checkWorkloadOwner, "no operator controls the StatefulSets", true},
-	{ReferencesCheck, (*checkInput).checkReferences, "the objects that new pods need exist", true},
-	{KeyMountCheck, (*checkInput).checkKeyMount, "", true},
-	{SchedulingCheck, (*checkInput).checkScheduling, "a Kubernetes node would accept each new pod", true},
-	{AdmissionCheck, (*checkInput).checkPodAdmission, "", true},
-	{RollbackCheck, (*checkInput).checkRollback, "nothing prevents a rollback", true},
-	{LivenessCheck, (*checkInput).checkLivenessProbe, "no probe would interrupt a migration", false},
-	{VolumeOwnershipCheck, (*checkInput).checkVolumeOwnership, "", false},
-	{PullPolicyCheck, (*checkInput).checkPullPolicy, "", false},
-	{UnguardedRestartsCheck, (*checkInput).checkUnguardedRestarts, "", false},
-	{DigestsCheck, (*checkInput).checkImageDigests, "nodes with the same image have the same digest", false},
+	{diag.DataDirectory, (*checkInput).checkDataSurvives, "the chain data outlives the pods", true},
+	{diag.PodReplacement, (*checkInput).checkPodReplacement, "", true},
+	{diag.WorkloadOwner, (*checkInput).checkWorkloadOwner, "no operator controls the StatefulSets", true},
+	{diag.References, (*checkInput).checkReferences, "the objects that new pods need exist", true},
+	{diag.KeyMount, (*checkInput).checkKeyMount, "", true},
+	{diag.Scheduling, (*checkInput).checkScheduling, "a Kubernetes node would accept each new pod", true},
+	{diag.PodCreation, (*checkInput).checkPodAdmission, "", true},
+	{diag.Rollback, (*checkInput).checkRollback, "nothing prevents a rollback", true},
+	{diag.LivenessProbe, (*checkInput).checkLivenessProbe, "no probe would interrupt a migration", false},
+	{diag.VolumeOwnership, (*checkInput).checkVolumeOwnership, "", false},
+	{diag.PullPolicy, (*checkInput).checkPullPolicy, "", false},
+	{diag.UnguardedRestarts, (*checkInput).checkUnguardedRestarts, "", false},
+	{diag.ImageDigests, (*checkInput).checkImageDigests, "nodes with the same image have the same digest", false},
 }
 
-// Verdict is the outcome of a check.
-type Verdict int
+// ReasonInspectionDue means that an inspection of the pod's volumes may change the finding.
+const ReasonInspectionDue diag.Reason = "InspectionDue"
 
-// The verdicts.
-const (
-	OK      Verdict = iota // the check has found no problem
-	Unknown                // the pod's spec or missing permissions prevent a decision
-	Warning                // the restart is allowed, but has a risk
-	Refused                // the restart must not happen
-)
-
-// Result is the outcome of one check, with an explanation and advice for the user.
-type Result struct {
-	Check   CheckName
-	Verdict Verdict
-	Message string
-	Advice  remedy.Advice
-	// NeedsInspection is true if an inspection of the pod's volumes is due, which may change the verdict.
-	NeedsInspection bool
-	// Nodes are the names of the nodes with this result.
-	Nodes []string
-
-	onlyStops bool
-}
-
-// Text returns the message with the nodes that it applies to.
-func (r Result) Text() string {
-	const maxListed = 4
-	nodes := strings.Join(r.Nodes[:min(len(r.Nodes), maxListed)], ", ")
-	if len(r.Nodes) > maxListed {
-		nodes += fmt.Sprintf(" and %d more", len(r.Nodes)-maxListed)
-	}
-	return nodes + ": " + r.Message
-}
-
-// Err returns a fault.Refused for the verdict Refused, and otherwise nil.
-func (r Result) Err() error {
-	if r.Verdict != Refused {
+// Refusal returns a fault.Refused for a failed check, and otherwise nil. action is what is refused, such as "restarted".
+func Refusal(f diag.Finding, action string) error {
+	if f.Severity != diag.Failed {
 		return nil
 	}
-	action := "restarted"
-	if r.onlyStops {
-		action = "stopped"
-	}
-	return fault.New(fault.Refused, "%s is not %s, because the check %q has failed", r.Nodes[0], action, r.Check).
-		Because("%s", r.Message).WithAdvice("%s", r.Advice)
+	return fault.New(fault.Refused, "%s is not %s, because the check %q has failed", f.Subject(), action, f.Check).
+		Because("%s", f.Message).WithAdvice("%s", f.Advice)
 }
 
 // Restart is the replacement of one node's pod.
@@ -124,10 +67,17 @@ type Restart struct {
 	Image string
 	// EditsWorkload is true if the operation changes the pod template or the replicas.
 	EditsWorkload bool
-	// OnlyStops is true if no next pod matters. It is only for DataCheck, which then checks what the deletion would erase.
+	// OnlyStops is true if no next pod matters. It is only for diag.DataDirectory, which then checks what the deletion would erase.
 	OnlyStops bool
 	// SkippedChecks lists the checks whose results do not matter to the operation.
-	SkippedChecks []CheckName
+	SkippedChecks []diag.Check
+}
+
+func (r Restart) action() string {
+	if r.OnlyStops {
+		return "stopped"
+	}
+	return "restarted"
 }
 
 // PossibleRestarts returns the restarts that can happen without another edit of the workloads. A node has up to two:
@@ -171,7 +121,7 @@ func (c Checker) RequireRestartable(ctx context.Context, restarts ...Restart) er
 				continue
 			}
 			result, err := c.Check(ctx, check.name, restart)
-			if err := cmp.Or(err, result.Err()); err != nil {
+			if err := cmp.Or(err, Refusal(result, restart.action())); err != nil {
 				return err
 			}
 		}
@@ -181,7 +131,7 @@ func (c Checker) RequireRestartable(ctx context.Context, restarts ...Restart) er
 
 // Check runs one check. A node that Rollcall only monitors passes every check, because Rollcall never deletes its
 // pod.
-func (c Checker) Check(ctx context.Context, name CheckName, restart Restart) (result Result, err error) {
+func (c Checker) Check(ctx context.Context, name diag.Check, restart Restart) (result diag.Finding, err error) {
 	for _, check := range checks {
 		if check.name == name && c.appliesTo(restart) && !slices.Contains(restart.SkippedChecks, name) {
 			result, err = check.run(&checkInput{c, restart, c.NodeStates.ByOrdinal[restart.Ordinal]}, ctx)
@@ -190,7 +140,7 @@ func (c Checker) Check(ctx context.Context, name CheckName, restart Restart) (re
 	if fault.HasCode(err, fault.Config) { // a permission or a ControllerRevision is missing
 		result, err = notChecked(err), nil
 	}
-	result.Check, result.Nodes, result.onlyStops = name, []string{c.NodeStates.Layout.Name(restart.Ordinal)}, restart.OnlyStops
+	result.Check, result.Subjects = name, []string{c.NodeStates.Layout.Name(restart.Ordinal)}
 	return result, err
 }
 
@@ -199,13 +149,13 @@ func (c Checker) appliesTo(restart Restart) bool {
 	return c.NodeStates.ByOrdinal[restart.Ordinal].TemplateRevision != ""
 }
 
-func notChecked(err error) Result {
-	return Result{Verdict: Unknown, Message: "not checked: " + fault.Message(err).String()}
+func notChecked(err error) diag.Finding {
+	return diag.Finding{Severity: diag.Unknown, Message: "not checked: " + fault.Message(err).String()}
 }
 
-// Report runs all checks. Nodes with the same problem share one Result. A check that every node has passed yields one
-// Result with the verdict OK, or none if the check has no message for that case.
-func (c Checker) Report(ctx context.Context, restarts []Restart) (all []Result) {
+// Report runs all checks. Nodes with the same problem share one finding. A check that every node has passed yields one
+// finding with the severity OK, or none if the check has no message for that case.
+func (c Checker) Report(ctx context.Context, restarts []Restart) (all []diag.Finding) {
 	if !slices.ContainsFunc(restarts, c.appliesTo) {
 		return nil
 	}
@@ -215,35 +165,35 @@ func (c Checker) Report(ctx context.Context, restarts []Restart) (all []Result) 
 		for _, restart := range restarts {
 			result, err := c.Check(ctx, check.name, restart)
 			if err != nil {
-				result.Verdict, result.Message = Unknown, notChecked(err).Message
+				result.Severity, result.Message = diag.Unknown, notChecked(err).Message
 			}
 			switch i, repeated := indexByMessage[result.Message]; {
-			case result.Verdict == OK:
+			case result.Severity == diag.OK:
 			case repeated:
-				all[i].Nodes = slices.Compact(append(all[i].Nodes, result.Nodes...))
+				all[i].Subjects = slices.Compact(append(all[i].Subjects, result.Subjects...))
 			default:
 				indexByMessage[result.Message], all = len(all), append(all, result)
 			}
 		}
 		if len(indexByMessage) == 0 && check.passed != "" {
-			all = append(all, Result{Check: check.name, Message: check.passed})
+			all = append(all, diag.Finding{Check: check.name, Message: check.passed})
 		}
 	}
 	return all
 }
 
-// Warnings returns the warnings to show to a user before the restarts. It omits SchedulingCheck and AdmissionCheck,
-// which never warn and need optional permissions. It also omits UnguardedRestartsCheck and PullPolicyCheck, which
+// Warnings returns the warnings to show to a user before the restarts. It omits diag.Scheduling and diag.PodCreation,
+// which never warn and need optional permissions. It also omits diag.UnguardedRestarts and diag.PullPolicy, which
 // concern restarts that Rollcall does not make.
-func (c Checker) Warnings(ctx context.Context, restarts []Restart, skip ...CheckName) (lines []remedy.Advice) {
+func (c Checker) Warnings(ctx context.Context, restarts []Restart, skip ...diag.Check) (lines []remedy.Advice) {
 	restarts = slices.Clone(restarts)
 	for i := range restarts {
 		restarts[i].SkippedChecks = slices.Concat(restarts[i].SkippedChecks, skip,
-			[]CheckName{SchedulingCheck, AdmissionCheck, UnguardedRestartsCheck, PullPolicyCheck})
+			[]diag.Check{diag.Scheduling, diag.PodCreation, diag.UnguardedRestarts, diag.PullPolicy})
 	}
 	for _, r := range c.Report(ctx, restarts) {
-		if r.Verdict != OK {
-			lines = append(lines, remedy.Join("; ", remedy.Text(r.Text()), r.Advice))
+		if r.Severity != diag.OK {
+			lines = append(lines, remedy.Join("; ", r.Text(), r.Advice))
 		}
 	}
 	return lines

@@ -18,6 +18,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -58,12 +59,12 @@ func checkerOf(t *testing.T, running, pending string) (Checker, *fake.Clientset)
 	return Checker{Clients: &kube.Clients{Kube: client}, Network: n, NodeStates: u, Cache: &Cache{}}, client
 }
 
-func verdict(t *testing.T, c Checker, name CheckName, r Restart) Verdict {
+func verdict(t *testing.T, c Checker, name diag.Check, r Restart) diag.Severity {
 	t.Helper()
 	result, err := c.Check(t.Context(), name, r)
 	require.NoError(t, err)
-	require.Equal(t, result.Verdict == Refused, fault.HasCode(result.Err(), fault.Refused))
-	return result.Verdict
+	require.Equal(t, result.Severity == diag.Failed, fault.HasCode(Refusal(result, "restarted"), fault.Refused))
+	return result.Severity
 }
 
 func TestAPendingTemplateIsAPossibleRestart(t *testing.T) {
@@ -78,45 +79,45 @@ func TestAPendingTemplateIsAPossibleRestart(t *testing.T) {
 
 func TestWhereTheDataIs(t *testing.T) {
 	t.Parallel()
-	for fields, want := range map[string]Verdict{
-		visibleHome:                       OK,
-		"args: [start, --home=/chain/a/]": OK,
-		"args: [--home, /chain, start]":   OK,
-		"args: [start, --home, $(DIR)/a], env: [{name: DIR, value: /chain}]":                            OK,
-		"args: [start, --home, /a], volumeMounts: [{name: data, mountPath: /a/data}]":                   OK,
-		"args: [start, --home, /a], volumeMounts: [{name: host, mountPath: /a}]":                        OK,
-		"command: [rollcall-node], volumeMounts: [{name: data, mountPath: /data}]":                      OK,
-		`command: [sh, -c, "d init --home /tmp\n# start --home /a\nexec d start \\\n --home '/chain'"]`: OK,
+	for fields, want := range map[string]diag.Severity{
+		visibleHome:                       diag.OK,
+		"args: [start, --home=/chain/a/]": diag.OK,
+		"args: [--home, /chain, start]":   diag.OK,
+		"args: [start, --home, $(DIR)/a], env: [{name: DIR, value: /chain}]":                            diag.OK,
+		"args: [start, --home, /a], volumeMounts: [{name: data, mountPath: /a/data}]":                   diag.OK,
+		"args: [start, --home, /a], volumeMounts: [{name: host, mountPath: /a}]":                        diag.OK,
+		"command: [rollcall-node], volumeMounts: [{name: data, mountPath: /data}]":                      diag.OK,
+		`command: [sh, -c, "d init --home /tmp\n# start --home /a\nexec d start \\\n --home '/chain'"]`: diag.OK,
 
-		"args: [start, --home, /root/.demo]":                                                                       Refused,
-		"args: [start, --home, /chain2]":                                                                           Refused,
-		"command: [rollcall-node]":                                                                                 Refused,
-		"command: [/start.sh], volumeMounts: [{name: scratch, mountPath: /chain}]":                                 Refused,
-		"command: [/start.sh], volumeMounts: [{name: host, mountPath: /etc/ssl, readOnly: true}]":                  Refused,
-		visibleHome + ", volumeMounts: [{name: data, mountPath: /chain}, {name: scratch, mountPath: /chain/data}]": Refused,
+		"args: [start, --home, /root/.demo]":                                                                       diag.Failed,
+		"args: [start, --home, /chain2]":                                                                           diag.Failed,
+		"command: [rollcall-node]":                                                                                 diag.Failed,
+		"command: [/start.sh], volumeMounts: [{name: scratch, mountPath: /chain}]":                                 diag.Failed,
+		"command: [/start.sh], volumeMounts: [{name: host, mountPath: /etc/ssl, readOnly: true}]":                  diag.Failed,
+		visibleHome + ", volumeMounts: [{name: data, mountPath: /chain}, {name: scratch, mountPath: /chain/data}]": diag.Failed,
 
-		"command: [/start.sh]":                                                          Unknown,
-		"args: [start]":                                                                 Unknown,
-		"args: [start, --home, $(FROM_A_CONFIGMAP)]":                                    Unknown,
-		"args: [start, --home, /a, --db_dir, /chain]":                                   Unknown,
-		`command: [sh, -c, "d init --home /a && d start"]`:                              Unknown,
-		`command: [sh, -c, "ln -s /chain /a/data; d start --home /a"]`:                  Unknown,
-		`command: [sh, -c, "H=/a; d start --home $H"], env: [{name: H, value: /chain}]`: Unknown,
+		"command: [/start.sh]":                                                          diag.Unknown,
+		"args: [start]":                                                                 diag.Unknown,
+		"args: [start, --home, $(FROM_A_CONFIGMAP)]":                                    diag.Unknown,
+		"args: [start, --home, /a, --db_dir, /chain]":                                   diag.Unknown,
+		`command: [sh, -c, "d init --home /a && d start"]`:                              diag.Unknown,
+		`command: [sh, -c, "ln -s /chain /a/data; d start --home /a"]`:                  diag.Unknown,
+		`command: [sh, -c, "H=/a; d start --home $H"], env: [{name: H, value: /chain}]`: diag.Unknown,
 	} {
 		c, _ := checkerOf(t, fields, fields)
-		require.Equal(t, want, verdict(t, c, DataCheck, Restart{Revision: "old"}), fields)
+		require.Equal(t, want, verdict(t, c, diag.DataDirectory, Restart{Revision: "old"}), fields)
 	}
 }
 
 func TestATemplateThatMovesTheData(t *testing.T) {
 	t.Parallel()
-	for pending, want := range map[string]Verdict{
-		"args: [start, --home, /a], volumeMounts: [{name: data, mountPath: /a}]": OK,
-		"args: [start, --home, /a]": Refused,
-		visibleHome + ", volumeMounts: [{name: data, mountPath: /chain, subPath: a}]": Unknown,
+	for pending, want := range map[string]diag.Severity{
+		"args: [start, --home, /a], volumeMounts: [{name: data, mountPath: /a}]": diag.OK,
+		"args: [start, --home, /a]": diag.Failed,
+		visibleHome + ", volumeMounts: [{name: data, mountPath: /chain, subPath: a}]": diag.Unknown,
 	} {
 		c, _ := checkerOf(t, visibleHome, pending)
-		require.Equal(t, want, verdict(t, c, DataCheck, Restart{Revision: "new"}), pending)
+		require.Equal(t, want, verdict(t, c, diag.DataDirectory, Restart{Revision: "new"}), pending)
 	}
 }
 
@@ -126,20 +127,20 @@ func TestEvidenceAndConsent(t *testing.T) {
 	for name, x := range map[string]struct {
 		record  v1alpha1.StorageStatus
 		consent string
-		want    [2]Verdict
+		want    [2]diag.Severity
 	}{
 		"one survival counts for all nodes":           {record: v1alpha1.StorageStatus{KeptSince: second}},
-		"so does one loss":                            {record: v1alpha1.StorageStatus{LostBy: "v-1"}, want: [2]Verdict{Refused, Refused}},
-		"a fixed script has not reached an older pod": {record: v1alpha1.StorageStatus{LostBy: "v-1", KeptSince: second}, want: [2]Verdict{Refused, OK}},
-		"consent is for the named nodes":              {v1alpha1.StorageStatus{LostBy: "v-1"}, " v-00, V-1\r\n", [2]Verdict{Refused, Warning}},
+		"so does one loss":                            {record: v1alpha1.StorageStatus{LostBy: "v-1"}, want: [2]diag.Severity{diag.Failed, diag.Failed}},
+		"a fixed script has not reached an older pod": {record: v1alpha1.StorageStatus{LostBy: "v-1", KeptSince: second}, want: [2]diag.Severity{diag.Failed, diag.OK}},
+		"consent is for the named nodes":              {v1alpha1.StorageStatus{LostBy: "v-1"}, " v-00, V-1\r\n", [2]diag.Severity{diag.Failed, diag.Warning}},
 	} {
 		c, _ := checkerOf(t, "command: [/start.sh]", "command: [/start.sh], image: v2")
 		known, _, err := c.StorageStatus(t.Context(), 0, "old", "old")
 		require.NoError(t, err)
 		x.record.Layout, c.Network.Annotations = known.Layout, map[string]string{AcceptDataLossAnnotation: x.consent}
 		c.Network.Status.Storage = []v1alpha1.StorageStatus{x.record}
-		require.Equal(t, x.want[0], verdict(t, c, DataCheck, Restart{Revision: "new"}), name)
-		require.Equal(t, x.want[1], verdict(t, c, DataCheck, Restart{Ordinal: 1, Revision: "new"}), name)
+		require.Equal(t, x.want[0], verdict(t, c, diag.DataDirectory, Restart{Revision: "new"}), name)
+		require.Equal(t, x.want[1], verdict(t, c, diag.DataDirectory, Restart{Ordinal: 1, Revision: "new"}), name)
 	}
 }
 
@@ -153,7 +154,7 @@ func TestDataThatWasCopiedForOneNodeReleasesNoOtherNode(t *testing.T) {
 		require.NoError(t, err)
 		wrong.LostBy, corrected.KeptSince = lostBy, new(metav1.Now())
 		c.Network.Status.Storage = []v1alpha1.StorageStatus{wrong, corrected}
-		require.Equal(t, Refused, verdict(t, c, DataCheck, Restart{Revision: "new"}), running)
+		require.Equal(t, diag.Failed, verdict(t, c, diag.DataDirectory, Restart{Revision: "new"}), running)
 	}
 }
 
@@ -163,17 +164,17 @@ func fail(client *fake.Clientset, resource string, err error) {
 
 func TestReferences(t *testing.T) {
 	t.Parallel()
-	for fields, want := range map[string]Verdict{
-		"envFrom: [{configMapRef: {name: env}}]":                                 OK,
-		"volumeMounts: [{name: optional, mountPath: /a}]":                        OK,
-		"envFrom: [{secretRef: {name: gone}}]":                                   Refused,
-		"volumeMounts: [{name: gone, mountPath: /a}]":                            Refused,
-		"volumeMounts: [{name: claim, mountPath: /a}]":                           Refused,
-		"env: [{name: A, valueFrom: {configMapKeyRef: {name: env, key: GAS}}}]":  OK,
-		"env: [{name: A, valueFrom: {configMapKeyRef: {name: env, key: FEES}}}]": Refused,
+	for fields, want := range map[string]diag.Severity{
+		"envFrom: [{configMapRef: {name: env}}]":                                 diag.OK,
+		"volumeMounts: [{name: optional, mountPath: /a}]":                        diag.OK,
+		"envFrom: [{secretRef: {name: gone}}]":                                   diag.Failed,
+		"volumeMounts: [{name: gone, mountPath: /a}]":                            diag.Failed,
+		"volumeMounts: [{name: claim, mountPath: /a}]":                           diag.Failed,
+		"env: [{name: A, valueFrom: {configMapKeyRef: {name: env, key: GAS}}}]":  diag.OK,
+		"env: [{name: A, valueFrom: {configMapKeyRef: {name: env, key: FEES}}}]": diag.Failed,
 	} {
 		c, _ := checkerOf(t, visibleHome, fields)
-		require.Equal(t, want, verdict(t, c, ReferencesCheck, Restart{Revision: "new"}), fields)
+		require.Equal(t, want, verdict(t, c, diag.References, Restart{Revision: "new"}), fields)
 	}
 }
 
@@ -183,20 +184,20 @@ func TestARollIsTheRemedyForAPrunedConfigMap(t *testing.T) {
 	require.ErrorContains(t, c.RequireRestartable(t.Context(), Restart{Revision: "old"}), "ConfigMap pruned does not exist")
 	roll := []Restart{{Revision: "new", RollbackRevision: "old"}, {Ordinal: 1, Revision: "new", RollbackRevision: "old"}}
 	require.NoError(t, c.RequireRestartable(t.Context(), roll...))
-	warnings := c.Warnings(t.Context(), roll, DigestsCheck)
+	warnings := c.Warnings(t.Context(), roll, diag.ImageDigests)
 	require.Len(t, warnings, 1)
 	require.Contains(t, warnings[0].String(), "v-0, v-1: the running revision cannot be restored")
 }
 
 func TestOnlyAMissingPermissionPermitsAnUncheckedRestart(t *testing.T) {
 	t.Parallel()
-	for resource, name := range map[string]CheckName{"nodes": SchedulingCheck, "configmaps": ReferencesCheck, "controllerrevisions": DataCheck} {
+	for resource, name := range map[string]diag.Check{"nodes": diag.Scheduling, "configmaps": diag.References, "controllerrevisions": diag.DataDirectory} {
 		c, client := checkerOf(t, visibleHome, visibleHome+", envFrom: [{configMapRef: {name: env}}]")
 		fail(client, resource, apierrors.NewServiceUnavailable("the API server is restarting"))
 		require.Equal(t, fault.Transient, fault.CodeOf(c.RequireRestartable(t.Context(), Restart{Revision: "new"})), resource)
 		fail(client, resource, apierrors.NewForbidden(corev1.Resource(resource), "", errors.New("denied")))
 		require.NoError(t, c.RequireRestartable(t.Context(), Restart{Revision: "new"}), resource)
-		require.Equal(t, Unknown, verdict(t, c, name, Restart{Revision: "new"}), resource)
+		require.Equal(t, diag.Unknown, verdict(t, c, name, Restart{Revision: "new"}), resource)
 	}
 }
 
@@ -214,11 +215,11 @@ func TestSettingsOfTheStatefulSet(t *testing.T) {
 func TestProbes(t *testing.T) {
 	t.Parallel()
 	const short = "livenessProbe: {initialDelaySeconds: 120}"
-	for fields, want := range map[string]Verdict{
-		"readinessProbe: {}": OK, short: Warning, "startupProbe: {failureThreshold: 30}": Warning, short + ", startupProbe: {failureThreshold: 360}": OK,
+	for fields, want := range map[string]diag.Severity{
+		"readinessProbe: {}": diag.OK, short: diag.Warning, "startupProbe: {failureThreshold: 30}": diag.Warning, short + ", startupProbe: {failureThreshold: 360}": diag.OK,
 	} {
 		c, _ := checkerOf(t, fields, fields)
-		require.Equal(t, want, verdict(t, c, LivenessCheck, Restart{Revision: "new"}), fields)
+		require.Equal(t, want, verdict(t, c, diag.LivenessProbe, Restart{Revision: "new"}), fields)
 	}
 	require.Equal(t, 150*time.Second, TimeToVerifyProbes(podWith(t, visibleHome), podWith(t, short)))
 	require.Zero(t, TimeToVerifyProbes(podWith(t, short), podWith(t, short+", image: v2")))
@@ -226,21 +227,21 @@ func TestProbes(t *testing.T) {
 
 func TestDigests(t *testing.T) {
 	t.Parallel()
-	for id, want := range map[string]Verdict{"mirror/chain@sha256:a": OK, "sha256:local": OK, "chain@sha256:b": Warning, "": Unknown} {
+	for id, want := range map[string]diag.Severity{"mirror/chain@sha256:a": diag.OK, "sha256:local": diag.OK, "chain@sha256:b": diag.Warning, "": diag.Unknown} {
 		c, _ := checkerOf(t, visibleHome, visibleHome)
 		for o, imageID := range []string{id, "docker-pullable://chain@sha256:a"} {
 			c.NodeStates.ByOrdinal[o].Pod.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: "node", ImageID: imageID}}
 		}
-		require.Equal(t, want, verdict(t, c, DigestsCheck, Restart{}), id)
+		require.Equal(t, want, verdict(t, c, diag.ImageDigests, Restart{}), id)
 	}
 }
 
 func TestThePolicyAlwaysIsReportedWithItsImage(t *testing.T) {
 	t.Parallel()
 	c, _ := checkerOf(t, "image: 'r.example/chain:v1', imagePullPolicy: Always", "image: 'r.example/chain:v1', imagePullPolicy: IfNotPresent")
-	result, err := c.Check(t.Context(), PullPolicyCheck, Restart{Revision: "old"})
+	result, err := c.Check(t.Context(), diag.PullPolicy, Restart{Revision: "old"})
 	require.NoError(t, err)
-	require.Equal(t, Warning, result.Verdict)
+	require.Equal(t, diag.Warning, result.Severity)
 	require.Regexp(t, "pulls r.example/chain:v1 .* outage of r.example$", result.Message)
-	require.Equal(t, OK, verdict(t, c, PullPolicyCheck, Restart{Revision: "new"}))
+	require.Equal(t, diag.OK, verdict(t, c, diag.PullPolicy, Restart{Revision: "new"}))
 }

@@ -9,6 +9,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/schedule"
@@ -34,16 +35,16 @@ func CheckDeletionCanFinish(pod *corev1.Pod, now time.Time) error {
 
 // checkScheduling checks that the pod's Kubernetes node responds, and that some Kubernetes node would accept the new
 // pod.
-func (in *checkInput) checkScheduling(ctx context.Context) (Result, error) {
+func (in *checkInput) checkScheduling(ctx context.Context) (diag.Finding, error) {
 	pod := in.nodeState.Pod
 	var deletionErr *fault.Error
 	if errors.As(CheckDeletionCanFinish(pod, in.Now), &deletionErr) {
-		return Result{Verdict: Refused, Message: deletionErr.Err.Error(), Advice: deletionErr.Advice}, nil
+		return diag.Finding{Severity: diag.Failed, Message: deletionErr.Err.Error(), Advice: deletionErr.Advice}, nil
 	}
 	// The rest is the safety check that a running pod is not deleted if its replacement would stay Pending. Only a test
 	// can disable it.
 	if pod == nil || pod.Spec.NodeName == "" || guardswitch.DisabledByTest("restart-schedulable") {
-		return Result{}, nil
+		return diag.Finding{}, nil
 	}
 	hasAutoscaler := in.Network.Annotations[schedule.AutoscalerAnnotation] == "true"
 	obstacle, err := schedule.WhyUnschedulable(ctx, in.Clients.ForCluster(in.nodeState.Cluster), pod.Name,
@@ -59,13 +60,13 @@ func (in *checkInput) checkScheduling(ctx context.Context) (Result, error) {
 		})
 	switch {
 	case apierrors.IsForbidden(err):
-		return Result{Verdict: Unknown, Message: "not checked without the optional permission to read Nodes and PersistentVolumes"}, nil
+		return diag.Finding{Severity: diag.Unknown, Message: "not checked without the optional permission to read Nodes and PersistentVolumes"}, nil
 	case apierrors.IsNotFound(err), fault.HasCode(err, fault.Config):
 		return notChecked(err), nil
 	case err != nil:
-		return Result{}, fault.New(fault.Transient, "whether pod %s could be scheduled again is unknown", pod.Name).Wrap(err)
+		return diag.Finding{}, fault.New(fault.Transient, "whether pod %s could be scheduled again is unknown", pod.Name).Wrap(err)
 	case obstacle == "":
-		return Result{}, nil
+		return diag.Finding{}, nil
 	}
 	advice := remedy.New("make the node schedulable, for example with %s, then %s",
 		remedy.Kubectl("uncordon %s", pod.Spec.NodeName).InCluster(in.nodeState.Cluster), remedy.RunCommandAgain)
@@ -73,5 +74,5 @@ func (in *checkInput) checkScheduling(ctx context.Context) (Result, error) {
 		advice = remedy.New("%s; if an autoscaler creates the node, annotate the ValidatorNetwork with %s=true",
 			advice, schedule.AutoscalerAnnotation)
 	}
-	return Result{Verdict: Refused, Message: "its pod could not be scheduled again: " + obstacle, Advice: advice}, nil
+	return diag.Finding{Severity: diag.Failed, Message: "its pod could not be scheduled again: " + obstacle, Advice: advice}, nil
 }

@@ -6,6 +6,8 @@ import (
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rollcall-dev/rollcall/internal/diag"
 )
 
 // Two clusters can each have a Kubernetes node of that name.
@@ -20,9 +22,9 @@ func TestTheAdviceToUncordonNamesTheClusterOfThePod(t *testing.T) {
 	require.NoError(t, client.Tracker().Add(cordoned))
 	require.NoError(t, client.Tracker().Add(&corev1.Pod{ObjectMeta: state.Pod.ObjectMeta, Spec: corev1.PodSpec{NodeName: "worker"}}))
 
-	result, err := checker.Check(t.Context(), SchedulingCheck, Restart{Ordinal: 0, Revision: "old"})
+	result, err := checker.Check(t.Context(), diag.Scheduling, Restart{Ordinal: 0, Revision: "old"})
 
 	require.NoError(t, err)
-	require.Equal(t, Refused, result.Verdict)
+	require.Equal(t, diag.Failed, result.Severity)
 	require.Regexp(t, `kubectl .*--context west`, result.Advice.String())
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
@@ -16,41 +17,41 @@ import (
 
 // checkWorkloadOwner checks that no Kubernetes operator controls the workload. Such an operator would revert
 // Rollcall's changes.
-func (in *checkInput) checkWorkloadOwner(context.Context) (Result, error) {
+func (in *checkInput) checkWorkloadOwner(context.Context) (diag.Finding, error) {
 	// There are two cases. The operator creates the pod directly, so that there is no pod template to edit. Or the
 	// operator owns the StatefulSet.
 	var editErr *fault.Error
 	if in.EditsWorkload && errors.As(in.NodeStates.Layout.RequirePodTemplate(in.Ordinal), &editErr) {
-		return Result{Verdict: Refused, Message: "an operator controls its pod, which Rollcall can only restart",
+		return diag.Finding{Severity: diag.Failed, Message: "an operator controls its pod, which Rollcall can only restart",
 			Advice: editErr.Advice}, nil
 	}
 	if in.nodeState.Controller == "" || in.NodeStates.Layout.Workload(in.Ordinal).Kind != roster.StatefulSet {
-		return Result{}, nil
+		return diag.Finding{}, nil
 	}
 	refusal := workload.OperatorOwnedError(in.NodeStates.Layout.StatefulSetName(in.Ordinal), in.nodeState.Controller)
-	result := Result{Verdict: Warning, Message: refusal.Err.Error(), Advice: refusal.Advice}
+	result := diag.Finding{Severity: diag.Warning, Message: refusal.Err.Error(), Advice: refusal.Advice}
 	if in.EditsWorkload {
-		result.Verdict = Refused
+		result.Severity = diag.Failed
 	}
 	return result, nil
 }
 
 // checkImageDigests checks that an image tag resolves to the same digest on all nodes.
-func (in *checkInput) checkImageDigests(context.Context) (Result, error) {
+func (in *checkInput) checkImageDigests(context.Context) (diag.Finding, error) {
 	image, imageID := workload.NodeContainer(in.nodeState.Pod).Image, workload.ImageID(in.nodeState.Pod)
 	if imageID == "" {
-		return Result{Verdict: Unknown, Message: "the pod has not reported the digest of its image"}, nil
+		return diag.Finding{Severity: diag.Unknown, Message: "the pod has not reported the digest of its image"}, nil
 	}
 	for otherID := range in.runningImages()[image] {
 		if workload.DigestsDiffer(imageID, otherID) {
 			// This is only a warning, because CRI-O may report the digest of one architecture's image instead of the
 			// digest of the multi-architecture index.
 			const movedTagMessage = "the tag of image %s has moved, unless the architectures or runtimes differ: it is %s here, and another digest on other nodes"
-			return Result{Verdict: Warning, Message: fmt.Sprintf(movedTagMessage, image, workload.Digest(imageID)),
+			return diag.Finding{Severity: diag.Warning, Message: fmt.Sprintf(movedTagMessage, image, workload.Digest(imageID)),
 				Advice: remedy.New("put the intended digest into the pod template, then run: %s", remedy.Roll())}, nil
 		}
 	}
-	return Result{}, nil
+	return diag.Finding{}, nil
 }
 
 // imageIDs maps an image name to the set of image IDs (digests) that the pods with that image report.

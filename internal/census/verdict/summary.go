@@ -6,6 +6,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
@@ -34,7 +35,7 @@ func (v Verdict) Failure() string {
 
 // isAtRisk reports whether a validator signs now, but will stop or be jailed unless a user acts.
 func (v Validator) isAtRisk() bool {
-	return v.IsSigning() && (v.Finding.State == census.Down || v.Finding.Reason == census.ReasonMissesBlocks)
+	return v.IsSigning() && (v.Finding.Severity == diag.Failed || v.Finding.Reason == census.ReasonMissesBlocks)
 }
 
 // FailureSummary names the failing validators, such as "validator-4 is jailed"; it is empty if there are none. It omits

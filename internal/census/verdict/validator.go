@@ -6,6 +6,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -50,7 +51,7 @@ type Validator struct {
 	// Unverified is true for a validator that has just joined the set, and has yet to sign spec.safety.signedBlocks
 	// blocks.
 	Unverified bool
-	Finding    census.Finding
+	Finding    diag.Finding
 }
 
 // IsSigning reports whether the validator signs now.
@@ -76,9 +77,9 @@ func (v Validator) IsJailed() bool {
 func (v Validator) HasProblem() bool {
 	switch v.SigningState {
 	case Signing:
-		return v.Finding.State != census.Healthy
+		return v.Finding.Severity != diag.OK
 	case Joining:
-		return v.Finding.NeedsAttention()
+		return census.NeedsAttention(v.Finding)
 	default:
 		return v.IsFailing()
 	}
@@ -111,7 +112,7 @@ func (cl classifier) classifyValidators(desiredCount int) (all []Validator) {
 			Unverified:   actual.SetEntry != nil && c.IsUnverifiedNewcomer(actual.Identity.Address, census.RequiredSignedBlocks(cl.network)),
 		}
 		validator.Finding = cl.finding(validator, actual)
-		if cl.chainState == Halted && validator.SigningState == AwaitingBlocks && validator.Finding.NeedsAttention() {
+		if cl.chainState == Halted && validator.SigningState == AwaitingBlocks && census.NeedsAttention(validator.Finding) {
 			validator.SigningState = NotSigning
 		}
 		all = append(all, validator)
@@ -119,12 +120,12 @@ func (cl classifier) classifyValidators(desiredCount int) (all []Validator) {
 	return all
 }
 
-func (cl classifier) finding(validator Validator, actual census.Validator) census.Finding {
+func (cl classifier) finding(validator Validator, actual census.Validator) diag.Finding {
 	if cl.options.FindingFor != nil {
 		return cl.options.FindingFor(validator)
 	}
 	healthFinding := cl.census.Finding(cl.network, cl.census.WorkingNodeOf(actual))
-	if keyFinding, found := cl.census.KeyFinding(cl.network, actual); found && healthFinding.State == census.Healthy {
+	if keyFinding, found := cl.census.KeyFinding(cl.network, actual); found && healthFinding.Severity == diag.OK {
 		return keyFinding
 	}
 	return healthFinding

@@ -17,6 +17,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/halt"
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 )
 
 // MaxAge is the age above which a census is too old to show the present state.
@@ -42,24 +43,24 @@ var States = []State{Healthy, Degraded, Halted, Unknown}
 
 // The reasons for the state Unknown, besides census.ReasonClusterUnknown.
 const (
-	ReasonNoCensus  census.Reason = "NoCensus"  // the network could not be observed
-	ReasonOutdated  census.Reason = "Outdated"  // the census is older than MaxAge
-	ReasonNoCommits census.Reason = "NoCommits" // the census has no commit with signatures
+	ReasonNoCensus  diag.Reason = "NoCensus"  // the network could not be observed
+	ReasonOutdated  diag.Reason = "Outdated"  // the census is older than MaxAge
+	ReasonNoCommits diag.Reason = "NoCommits" // the census has no commit with signatures
 	// ReasonBlockOverdue means that the ready pods lack a quorum, and that the next block is late, but not late enough for a halt.
-	ReasonBlockOverdue census.Reason = "BlockOverdue"
+	ReasonBlockOverdue diag.Reason = "BlockOverdue"
 )
 
 // Verdict is the evaluated state of a network. External validators that do not sign affect only Power and
 // TolerableFailures, and not State.
 type Verdict struct {
 	State  State
-	Reason census.Reason
+	Reason diag.Reason
 	// SignersKnown is false if it is unknown who signs. No validator then counts as Signing, and TolerableFailures is
 	// 0.
 	SignersKnown bool
 	Height       int64
 	DesiredCount int
-	Chain        census.Finding // the health of the chain itself
+	Chain        diag.Finding // the health of the chain itself
 	// Validators are sorted by ordinal. They include desired validators that do not exist yet.
 	Validators []Validator
 
@@ -94,7 +95,7 @@ type Options struct {
 	HasUnknownPods bool
 	// FindingFor, if set, supplies each validator's finding in place of the census. Set it if the census lacks the RPC
 	// status of the chain nodes.
-	FindingFor func(Validator) census.Finding
+	FindingFor func(Validator) diag.Finding
 }
 
 // Evaluate evaluates a network against a desired validator count. The census may be nil.
@@ -106,7 +107,7 @@ func Evaluate(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, desiredC
 	result.Power.Total = observed.ConsensusSet.TotalPower()
 	result.ReadyPower = quorum.Power{Total: result.Power.Total, Live: chain.Set{Members: result.ReadyValidators}.TotalPower()}
 	podsKnown := !o.LacksPodData && !o.HasUnknownPods && len(observed.NodeStates.UnreadableNodes()) == 0
-	if result.Chain.State != census.Down && podsKnown && !result.ReadyPower.HasQuorum() && isBlockLaterThan(observed, halt.Suspected) {
+	if result.Chain.Severity != diag.Failed && podsKnown && !result.ReadyPower.HasQuorum() && isBlockLaterThan(observed, halt.Suspected) {
 		result.Chain = census.LostQuorumFinding(observed.Height)
 	}
 	result.State, result.Reason = result.chainProgress(observed, o)
@@ -121,11 +122,11 @@ func Evaluate(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, desiredC
 }
 
 // chainProgress returns Healthy if the census shows a chain that produces blocks now.
-func (v Verdict) chainProgress(observed *census.Census, options Options) (State, census.Reason) {
+func (v Verdict) chainProgress(observed *census.Census, options Options) (State, diag.Reason) {
 	switch {
 	case !options.Now.IsZero() && options.Now.Sub(observed.TakenAt) > MaxAge:
 		return Unknown, ReasonOutdated
-	case v.Chain.State == census.Down:
+	case v.Chain.Severity == diag.Failed:
 		return Halted, v.Chain.Reason
 	case len(observed.Commits) == 0:
 		return Unknown, ReasonNoCommits
@@ -149,8 +150,8 @@ func isBlockLaterThan(observed *census.Census, threshold halt.Threshold) bool {
 }
 
 // health returns the state of a network whose chain produces blocks.
-func (v Verdict) health() (State, census.Reason) {
-	var knownFailures []census.Finding
+func (v Verdict) health() (State, diag.Reason) {
+	var knownFailures []diag.Finding
 	problems := v.ValidatorsWithProblems()
 	for _, validator := range problems {
 		if validator.IsFailing() || validator.Finding.Reason != census.ReasonClusterUnknown {

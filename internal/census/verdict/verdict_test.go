@@ -10,6 +10,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/census/verdict"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	fake "github.com/rollcall-dev/rollcall/test/verdicttest"
 )
@@ -88,7 +89,7 @@ func TestAHaltBlamesOnlyValidatorsWithAFault(t *testing.T) {
 
 func TestAnOldOrIncompleteObservationIsUnknown(t *testing.T) {
 	t.Parallel()
-	for reason, spoil := range map[census.Reason]func(*census.Census) *census.Census{
+	for reason, spoil := range map[diag.Reason]func(*census.Census) *census.Census{
 		verdict.ReasonNoCensus: func(*census.Census) *census.Census { return nil },
 		verdict.ReasonOutdated: func(c *census.Census) *census.Census {
 			c.TakenAt = noon.Add(-verdict.MaxAge - time.Second)

@@ -28,3 +28,6 @@ func RequireKnownApplication(chainSpec v1alpha1.ChainSpec, command string) error
 		WithAdvice("replace data with the application's own tools; to deploy an image, set it in the pod template and run %s, or on a halted chain: %s",
 			remedy.Roll(), remedy.Recover())
 }
+
+// IsAdoptable reports whether adopt can add nodes to an existing network of this chain.
+func IsAdoptable(c v1alpha1.ChainSpec) bool { return c.Adapter == "cosmos" || IsConsensusOnly(c) }

@@ -11,6 +11,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -58,7 +59,7 @@ func (s *search) checkPeerAddresses(ctx context.Context) {
 	if !slices.ContainsFunc(s.serviceNames(host), func(name string) bool { return s.service(name) != nil }) {
 		areOrMayBe, advice = "may be", remedy.New("its Service could not be read, so check that with: %s", remedy.Doctor())
 	}
-	s.add(Finding{Kind: PeersByPodName, Advice: advice, Message: fmt.Sprintf(
+	s.add(diag.Finding{Check: diag.PeerAddresses, Advice: advice, Message: fmt.Sprintf(
 		"the peers of %s %s pod DNS names, such as %s: CometBFT resolves them only at its start, so restarted nodes can lose each other",
 		fault.JoinNames(affectedPods), areOrMayBe, host)})
 }
@@ -124,9 +125,9 @@ func (s *search) checkRPCServices() {
 }
 
 // OmitsUnreadyPodsFinding returns the hazard of a Service that lacks publishNotReadyAddresses.
-func OmitsUnreadyPodsFinding(service *corev1.Service) Finding {
-	return Finding{
-		Kind:    UnreadyAddress,
+func OmitsUnreadyPodsFinding(service *corev1.Service) diag.Finding {
+	return diag.Finding{
+		Check:   diag.RPCServices,
 		Message: fmt.Sprintf("Service %s omits pods that are not ready, so an upgrade or a recovery may reach no node of a halted chain", service.Name),
 		Advice:  edit.Patch("Service", service, `{"spec":{"publishNotReadyAddresses":true}}`).Advice(),
 	}

@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/utils/ptr"
 
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
@@ -106,7 +107,11 @@ func (s *search) checkSyncOptions(app gitOpsOwner, object *gitOpsOwnerObject, no
 	for _, destructive := range destructiveOptions {
 		report := func(place string) {
 			message := app.String() + " " + fmt.Sprintf(destructive.consequence, node.StatefulSet.Name)
-			s.add(Finding{Kind: GitOpsSelfHeal, CanStopValidators: !node.IsFollower, Message: message,
+			severity := diag.Failed // a routine commit can stop validators that are in consensus
+			if node.IsFollower {
+				severity = diag.Warning
+			}
+			s.add(diag.Finding{Check: diag.GitOpsSelfHeal, Severity: severity, Message: message,
 				Advice: remedy.New("remove %s from %s", destructive.option, place)})
 		}
 		if slices.Contains(setOptions, destructive.option) {
@@ -128,13 +133,13 @@ func (s *search) checkArgoHealthChecks(ctx context.Context, app gitOpsOwner) {
 	namespace := cmp.Or(object.Status.ControllerNamespace, object.Metadata.Namespace)
 	settings, err := s.clients.Kube.CoreV1().ConfigMaps(namespace).Get(ctx, "argocd-cm", metav1.GetOptions{})
 	if err != nil {
-		s.addUnchecked(GitOpsHealthChecks, "cannot read Argo CD's health checks: %v", err)
+		s.addUnchecked(diag.GitOpsResults, "cannot read Argo CD's health checks: %v", err)
 		return
 	}
 	for _, kind := range []string{"rollcall.dev_ValidatorNetwork", "apps_StatefulSet"} {
 		if key := "resource.customizations.health." + kind; settings.Data[key] == "" {
-			s.add(Finding{
-				Kind: GitOpsHealthChecks, Message: "Argo CD can report a commit as healthy that is not deployed",
+			s.add(diag.Finding{
+				Check: diag.GitOpsResults, Message: "Argo CD can report a commit as healthy that is not deployed",
 				Advice: remedy.New("add %s from examples/gitops/argocd/health.yaml to ConfigMap %s/argocd-cm", key, namespace),
 			})
 		}

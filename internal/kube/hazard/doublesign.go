@@ -9,6 +9,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/remedy/edit"
@@ -36,8 +37,9 @@ func (s *search) checkDoubleSignSetting(ctx context.Context) {
 			s.add(s.doubleSignFinding(node, from, value))
 		} else if node.OutdatedPod != nil {
 			if _, value := s.doubleSignHeight(ctx, node.OutdatedPod); value != "" {
-				s.add(Finding{
-					Kind: DoubleSignCheck, FixedInTemplate: true, Advice: remedy.New("deploy the pod template: %s", remedy.Roll()),
+				s.add(diag.Finding{
+					Check: diag.DoubleSignHeight, Severity: diag.Failed, Reason: reasonOutdatedPod,
+					Advice: remedy.New("deploy the pod template: %s", remedy.Roll()),
 					Message: fmt.Sprintf("pods of %s have an older revision that sets double_sign_check_height to %s: %s",
 						node.workloadName(), value, doubleSignEffect),
 				})
@@ -48,7 +50,7 @@ func (s *search) checkDoubleSignSetting(ctx context.Context) {
 
 // DoubleSignSetting is the double_sign_check_height of a pod. It is zero if the pod does not set it, or its settings are unreadable.
 type DoubleSignSetting struct {
-	Finding
+	diag.Finding
 	// Blocks is the value of the setting.
 	Blocks int64
 }
@@ -64,15 +66,16 @@ func FindDoubleSignSetting(ctx context.Context, clients *kube.Clients, node Node
 	return DoubleSignSetting{scan.doubleSignFinding(node, from, value), blocks}
 }
 
-func (s *search) doubleSignFinding(node Node, from settingSource, value string) Finding {
+func (s *search) doubleSignFinding(node Node, from settingSource, value string) diag.Finding {
 	where := fmt.Sprintf("container %s of %s", from.container, node.workloadName())
 	fix := remedy.New("set it to 0 in the pod template, then run: %s", remedy.Roll())
 	if from.configMap != "" {
 		where = fmt.Sprintf("entry %s of ConfigMap %s", from.entry, from.configMap)
 		fix = remedy.New("set it to 0: %s", edit.Object("ConfigMap", s.configMaps[from.configMap]))
 	}
-	return Finding{
-		Kind: DoubleSignCheck, Message: fmt.Sprintf("%s sets double_sign_check_height to %s: %s", where, value, doubleSignEffect), Advice: fix,
+	return diag.Finding{
+		Check: diag.DoubleSignHeight, Severity: diag.Failed,
+		Message: fmt.Sprintf("%s sets double_sign_check_height to %s: %s", where, value, doubleSignEffect), Advice: fix,
 	}
 }
 

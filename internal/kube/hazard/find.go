@@ -2,7 +2,6 @@ package hazard
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 
@@ -10,31 +9,13 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
 
-// Kind is a class of hazards: settings that can hinder an upgrade or a recovery. Its value is the name under which the
-// doctor command shows the check.
-type Kind string
-
-// The kinds that Find reports.
-const (
-	// DoubleSignCheck means that double_sign_check_height is set. A validator that restarts on a halted chain then
-	// cannot start.
-	DoubleSignCheck Kind = "double_sign_check_height"
-	// OrderedReady means that the StatefulSet recreates a lost pod only while all pods with lower ordinals are ready.
-	OrderedReady Kind = "pod management"
-	// PeersByPodName means that peer addresses resolve to pod IP addresses, which change with each restart.
-	PeersByPodName Kind = "peer addresses"
-	// UnreadyAddress means that an RPC Service omits pods that are not ready.
-	UnreadyAddress Kind = "RPC Services"
-	// GitOpsSelfHeal means that Flux or Argo CD would revert Rollcall's changes.
-	GitOpsSelfHeal Kind = "GitOps self-heal"
-	// GitOpsHealthChecks means that Flux or Argo CD can report success for a commit that is not deployed. Only
-	// FindHealthCheckGaps reports it.
-	GitOpsHealthChecks Kind = "GitOps results"
-)
+// reasonOutdatedPod means that only a running pod has the hazard, and its pod template does not.
+const reasonOutdatedPod diag.Reason = "OutdatedPod"
 
 // Node describes a chain node and the workload that runs it.
 type Node struct {
@@ -53,41 +34,33 @@ type Node struct {
 	IsFollower bool
 }
 
-// Report is the result of Find.
-type Report struct {
-	Findings []Finding
-	// Unchecked lists what could not be read, usually for lack of an optional permission. Its entries have no advice.
-	Unchecked []Finding
-}
-
 // FirstRestartBlocker returns the first hazard that would keep a halted chain from resuming after a restart of its
 // pods. usesLatestPodTemplate is true if the new pods get the latest pod template instead of their current revision. A
 // hazard that the latest pod template has already fixed then does not count.
-func (r Report) FirstRestartBlocker(usesLatestPodTemplate bool) (Finding, bool) {
-	for _, f := range r.Findings {
-		if f.Kind == DoubleSignCheck && !(f.FixedInTemplate && usesLatestPodTemplate) {
+func FirstRestartBlocker(hazards []diag.Finding, usesLatestPodTemplate bool) (diag.Finding, bool) {
+	for _, f := range diag.AtLeast(diag.Failed, hazards) {
+		if f.Check == diag.DoubleSignHeight && (f.Reason != reasonOutdatedPod || !usesLatestPodTemplate) {
 			return f, true
 		}
 	}
-	return Finding{}, false
+	return diag.Finding{}, false
 }
 
-// Find reports the settings that would hinder an upgrade or a recovery of the nodes. It changes nothing.
-func Find(ctx context.Context, clients *kube.Clients, nodes []Node) (all Report) {
+// Find reports the settings that would hinder an upgrade or a recovery of the nodes. It changes nothing. A setting that it
+// cannot read, usually for lack of an optional permission, has the severity Unknown.
+func Find(ctx context.Context, clients *kube.Clients, nodes []Node) (all []diag.Finding) {
 	groups := map[string][]Node{}
 	for _, n := range nodes {
 		groups[n.Cluster] = append(groups[n.Cluster], n)
 	}
 	for _, cluster := range slices.Sorted(maps.Keys(groups)) {
-		r := findIn(ctx, clients.ForCluster(cluster), groups[cluster])
-		all.Findings = append(all.Findings, prefixCluster(cluster, r.Findings)...)
-		all.Unchecked = append(all.Unchecked, prefixCluster(cluster, r.Unchecked)...)
+		all = append(all, prefixCluster(cluster, findIn(ctx, clients.ForCluster(cluster), groups[cluster]))...)
 	}
 	return all
 }
 
 // prefixCluster adds the cluster's name to the message of each finding.
-func prefixCluster(cluster string, findings []Finding) []Finding {
+func prefixCluster(cluster string, findings []diag.Finding) []diag.Finding {
 	if cluster != "" {
 		for i := range findings {
 			findings[i].Message = "in cluster " + cluster + ", " + findings[i].Message
@@ -97,10 +70,10 @@ func prefixCluster(cluster string, findings []Finding) []Finding {
 }
 
 // findIn is Find for the nodes of one cluster.
-func findIn(ctx context.Context, clients *kube.Clients, nodes []Node) Report {
+func findIn(ctx context.Context, clients *kube.Clients, nodes []Node) []diag.Finding {
 	scan := newSearch(clients, nodes)
 	if services, err := clients.Kube.CoreV1().Services(clients.Namespace).List(ctx, metav1.ListOptions{}); err != nil {
-		scan.addUnchecked(UnreadyAddress, "cannot list Services: %v", err)
+		scan.addUnchecked(diag.RPCServices, "cannot list Services: %v", err)
 	} else {
 		scan.services = services.Items
 	}
@@ -115,12 +88,12 @@ func findIn(ctx context.Context, clients *kube.Clients, nodes []Node) Report {
 			scan.checkGitOpsSettings(ctx, node)
 		}
 	}
-	return scan.Report
+	return scan.findings
 }
 
 // search is the state of one call of Find.
 type search struct {
-	Report
+	findings   []diag.Finding
 	clients    *kube.Clients
 	nodes      []Node
 	services   []corev1.Service
@@ -136,14 +109,14 @@ func newSearch(c *kube.Clients, nodes []Node) *search {
 	}
 }
 
-func (s *search) add(f Finding) {
-	if !slices.Contains(s.Findings, f) {
-		s.Findings = append(s.Findings, f)
-	}
+// add records a hazard, which is at least a warning.
+func (s *search) add(f diag.Finding) {
+	f.Severity = max(f.Severity, diag.Warning)
+	s.findings = diag.AppendUnique(s.findings, f)
 }
 
-func (s *search) addUnchecked(kind Kind, format string, args ...any) {
-	s.Unchecked = append(s.Unchecked, Finding{Kind: kind, Message: fmt.Sprintf(format, args...)})
+func (s *search) addUnchecked(check diag.Check, format string, args ...any) {
+	s.findings = append(s.findings, diag.New(check, diag.Unknown, format, args...))
 }
 
 // workloadName returns the name of the node's workload, for a message.

@@ -2,6 +2,7 @@ package hazard
 
 import (
 	"errors"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -13,6 +14,7 @@ import (
 	clienttesting "k8s.io/client-go/testing"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -72,11 +74,11 @@ func TestDoubleSignCheckHeightIsFoundWhereverItIsVisible(t *testing.T) {
 		"unused ConfigMap":      {"containers: [{name: node}]", "config.toml", "double_sign_check_height = 10", ""},
 	} {
 		r := Find(t.Context(), fakeCluster([]runtime.Object{configMap("cfg", c.entry, c.text)}), nodesOf(parallelSet(t, "{"+c.pod+"}")))
-		f, blocks := r.FirstRestartBlocker(true)
+		f, blocks := FirstRestartBlocker(r, true)
 		require.Equal(t, c.where != "", blocks, name)
 		require.Contains(t, f.Message, c.where, name)
-		require.LessOrEqual(t, len(r.Findings), 1, name)
-		require.Empty(t, r.Unchecked, name)
+		require.LessOrEqual(t, len(certain(r)), 1, name)
+		require.Empty(t, unchecked(r), name)
 	}
 }
 
@@ -84,14 +86,14 @@ func TestARunNeedsNoNewPermissionForChainSettings(t *testing.T) {
 	t.Parallel()
 	settings := []runtime.Object{configMap("chain-settings", "config.toml", "consensus.double_sign_check_height = 10")}
 	nodes := nodesOf(parallelSet(t, rollcallNodePod))
-	f, blocks := Find(t.Context(), fakeCluster(settings, "get configmaps", "list services"), nodes).FirstRestartBlocker(false)
+	f, blocks := FirstRestartBlocker(Find(t.Context(), fakeCluster(settings, "get configmaps", "list services"), nodes), false)
 	require.True(t, blocks)
 	require.Contains(t, f.Advice.String(), "kubectl -n ns edit configmap chain-settings")
 
 	r := Find(t.Context(), fakeCluster(settings, "get configmaps", "patch configmaps"), nodes)
-	require.Empty(t, r.Findings)
-	require.Len(t, r.Unchecked, 1)
-	require.Contains(t, r.Unchecked[0].Message, "cannot read ConfigMap chain-settings")
+	require.Empty(t, certain(r))
+	require.Len(t, unchecked(r), 1)
+	require.Contains(t, unchecked(r)[0].Message, "cannot read ConfigMap chain-settings")
 }
 
 func TestASettingOfAnOlderRevisionBlocksOnlyThatRevision(t *testing.T) {
@@ -105,9 +107,9 @@ func TestASettingOfAnOlderRevisionBlocksOnlyThatRevision(t *testing.T) {
 	}}
 	r, err := FindInNetwork(t.Context(), fakeCluster([]runtime.Object{pod}), n, units)
 	require.NoError(t, err)
-	_, blocks := r.FirstRestartBlocker(false)
+	_, blocks := FirstRestartBlocker(r, false)
 	require.True(t, blocks)
-	_, blocks = r.FirstRestartBlocker(true)
+	_, blocks = FirstRestartBlocker(r, true)
 	require.False(t, blocks)
 }
 
@@ -128,8 +130,8 @@ func TestPeersByPodName(t *testing.T) {
 				"may be pod DNS names.*kubectl rollcall doctor$":                         fakeCluster(services, "list services"),
 			} {
 				r := Find(t.Context(), c, nodes)
-				if require.Equal(t, want && !handled, len(r.Findings) == 1, "%s with %s", host, command); len(r.Findings) == 1 {
-					require.Regexp(t, text, r.Findings[0].Message+r.Findings[0].Advice.String())
+				if require.Equal(t, want && !handled, len(certain(r)) == 1, "%s with %s", host, command); len(certain(r)) == 1 {
+					require.Regexp(t, text, certain(r)[0].Message+certain(r)[0].Advice.String())
 				}
 			}
 		}
@@ -143,7 +145,7 @@ func TestAnRPCServiceMustPublishUnreadyPods(t *testing.T) {
 		for _, rpc := range []string{"http://val-0.val.ns:26657", "http://val.ns:26657"} {
 			nodes := nodesOf(parallelSet(t, "{containers: [{name: node}]}"))
 			nodes[0].RPC = rpc
-			require.Len(t, Find(t.Context(), fakeCluster([]runtime.Object{service}), nodes).Findings, want, rpc)
+			require.Len(t, certain(Find(t.Context(), fakeCluster([]runtime.Object{service}), nodes)), want, rpc)
 		}
 	}
 }
@@ -152,12 +154,18 @@ func TestOrderedReadyIsAHazardForSeveralPods(t *testing.T) {
 	t.Parallel()
 	set := parallelSet(t, "{containers: [{name: node}]}")
 	set.Spec.PodManagementPolicy = appsv1.OrderedReadyPodManagement
-	found := Find(t.Context(), fakeCluster(nil), nodesOf(set)).Findings
+	found := certain(Find(t.Context(), fakeCluster(nil), nodesOf(set)))
 	require.Len(t, found, 1)
-	require.Equal(t, OrderedReady, found[0].Kind)
+	require.Equal(t, diag.PodManagement, found[0].Check)
 	require.NotContains(t, found[0].Advice.String(), "roll")
 	set.Status.Replicas = 2
 	require.Contains(t, ParallelPolicyAdvice(set).String(), "deploy the staged pod template")
 	set.Spec.Replicas = new(int32(1))
-	require.Empty(t, Find(t.Context(), fakeCluster(nil), nodesOf(set)).Findings)
+	require.Empty(t, certain(Find(t.Context(), fakeCluster(nil), nodesOf(set))))
+}
+
+func certain(found []diag.Finding) []diag.Finding { return diag.AtLeast(diag.Warning, found) }
+
+func unchecked(found []diag.Finding) []diag.Finding {
+	return slices.DeleteFunc(slices.Clone(found), func(f diag.Finding) bool { return f.Severity != diag.Unknown })
 }

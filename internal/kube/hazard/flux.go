@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"sigs.k8s.io/yaml"
 
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
@@ -145,7 +146,7 @@ func (p fluxPatch) removesStrategy() bool {
 func (s *search) checkFluxHealthChecks(ctx context.Context, owner gitOpsOwner, name string, statefulSets []*appsv1.StatefulSet) {
 	kustomizations, err := s.listGitOpsOwners(ctx, owner, "")
 	if err != nil {
-		s.addUnchecked(GitOpsHealthChecks, "cannot read Flux's health checks: %v", err)
+		s.addUnchecked(diag.GitOpsResults, "cannot read Flux's health checks: %v", err)
 		return
 	}
 	const example = "examples/gitops/flux/cluster/health.yaml"
@@ -153,8 +154,8 @@ func (s *search) checkFluxHealthChecks(ctx context.Context, owner gitOpsOwner, n
 		return k.checksHealthOf(fluxReference{"ValidatorNetwork", name}, owner)
 	})
 	if i < 0 {
-		s.add(Finding{
-			Kind: GitOpsHealthChecks, Message: "no Flux Kustomization waits for the network, so Flux reports success after a rollback",
+		s.add(diag.Finding{
+			Check: diag.GitOpsResults, Message: "no Flux Kustomization waits for the network, so Flux reports success after a rollback",
 			Advice: remedy.New("add a Kustomization with healthChecks for ValidatorNetwork %s, like %s", name, example),
 		})
 		return
@@ -162,12 +163,12 @@ func (s *search) checkFluxHealthChecks(ctx context.Context, owner gitOpsOwner, n
 	healthChecker := kustomizations[i]
 	message := "Flux Kustomization " + healthChecker.Metadata.Name + " can report success for a commit that is not deployed"
 	report := func(format string, args ...any) {
-		s.add(Finding{Kind: GitOpsHealthChecks, Message: message, Advice: remedy.New(format, args...)})
+		s.add(diag.Finding{Check: diag.GitOpsResults, Message: message, Advice: remedy.New(format, args...)})
 	}
 	for _, kind := range []string{"ValidatorNetwork", "StatefulSet"} {
 		if !slices.Contains(healthChecker.Spec.HealthCheckExprs, fluxReference{Kind: kind}) {
 			advice := remedy.New("add the healthCheckExprs for %s from %s", kind, example)
-			s.add(Finding{Kind: GitOpsHealthChecks, Message: message, Advice: s.adviceForField(ctx, &kustomization, expressionsField, advice)})
+			s.add(diag.Finding{Check: diag.GitOpsResults, Message: message, Advice: s.adviceForField(ctx, &kustomization, expressionsField, advice)})
 		}
 	}
 	for _, set := range statefulSets {

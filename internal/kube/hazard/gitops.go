@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
@@ -95,8 +96,8 @@ func (s *search) checkGitOpsSettings(ctx context.Context, node Node) {
 	// user cannot prevent that by committing the new image in advance, because a Deployment would restart its pod at
 	// once. So the only advice is to suspend the tool.
 	if workload.SourceWorkload(node.StatefulSet).Kind == roster.Deployment {
-		s.add(Finding{
-			Kind: GitOpsSelfHeal,
+		s.add(diag.Finding{
+			Check: diag.GitOpsSelfHeal,
 			Message: fmt.Sprintf("%s may revert the image of Deployment %s during an upgrade, and so restart the previous binary",
 				owner, node.StatefulSet.Name),
 			Advice: remedy.New("suspend %s %s before an upgrade, a recovery or a resync, and commit the new image before you resume it",
@@ -117,7 +118,7 @@ func (s *search) checkGitOpsSettings(ctx context.Context, node Node) {
 	}
 	for _, missing := range owner.missingSettings(object.Spec, node.StatefulSet, paths) {
 		advice := s.adviceForField(ctx, owner.gitOpsOwnerKind, missing.requiredField, remedy.New("add to its spec: %s", missing.yaml))
-		s.add(Finding{Kind: GitOpsSelfHeal, Message: owner.String() + " " + missing.consequence, Advice: advice})
+		s.add(diag.Finding{Check: diag.GitOpsSelfHeal, Message: owner.String() + " " + missing.consequence, Advice: advice})
 	}
 }
 
@@ -133,7 +134,7 @@ func (s *search) readGitOpsOwner(ctx context.Context, m gitOpsOwner) *gitOpsOwne
 	if err == nil && len(all) == 1 {
 		s.managers[m] = &all[0]
 	} else {
-		s.addUnchecked(GitOpsSelfHeal, "%s is unreadable, so its settings were not compared with %s", m, gitOpsGuide)
+		s.addUnchecked(diag.GitOpsSelfHeal, "%s is unreadable, so its settings were not compared with %s", m, gitOpsGuide)
 	}
 	return s.managers[m]
 }
@@ -153,17 +154,17 @@ func (s *search) listGitOpsOwners(ctx context.Context, m gitOpsOwner, selector s
 
 // FindHealthCheckGaps reports the settings that keep the network's GitOps tool from deploying a commit, or from showing
 // whether the deployment has succeeded.
-func FindHealthCheckGaps(ctx context.Context, clients *kube.Clients, vnet *v1alpha1.ValidatorNetwork, statefulSets []*appsv1.StatefulSet) Report {
+func FindHealthCheckGaps(ctx context.Context, clients *kube.Clients, vnet *v1alpha1.ValidatorNetwork, statefulSets []*appsv1.StatefulSet) []diag.Finding {
 	scan := newSearch(clients, nil)
 	owner, managed := gitOpsOwnerOf(vnet)
 	if !managed {
-		return Report{}
+		return nil
 	}
 	// With these settings, Rollcall does not restart pods for a committed pod template. The template is only "staged":
 	// it is in the StatefulSet, but no pod runs it.
 	if vnet.Spec.Drift.Templates == "" && !vnet.Spec.Drift.Rolls() {
-		scan.add(Finding{
-			Kind: GitOpsHealthChecks, Message: "a commit only stages a pod template, and " + owner.tool + " reports that as success",
+		scan.add(diag.Finding{
+			Check: diag.GitOpsResults, Message: "a commit only stages a pod template, and " + owner.tool + " reports that as success",
 			Advice: driftTemplatesAdvice,
 		})
 	}
@@ -175,7 +176,7 @@ func FindHealthCheckGaps(ctx context.Context, clients *kube.Clients, vnet *v1alp
 	default: // the Kustomization of a HelmRelease may be in any namespace
 		scan.checkFluxHealthChecks(ctx, gitOpsOwner{gitOpsOwnerKind: &kustomization}, vnet.Name, statefulSets)
 	}
-	return scan.Report
+	return scan.findings
 }
 
 var driftTemplatesAdvice = remedy.Text("add to the ValidatorNetwork's spec: drift: {templates: roll}, or {templates: pause} to deploy by command")

@@ -53,9 +53,9 @@ func adviceForExample(t *testing.T, tool, removed string) string {
 	nodes := []Node{node("validator", ofChart, 4), node("sentry", ofChart, 2), node("rpc", ofManifest, 1)}
 	conflicts := Find(t.Context(), clients, nodes)
 	results := FindHealthCheckGaps(t.Context(), clients, n, []*appsv1.StatefulSet{nodes[0].StatefulSet, nodes[1].StatefulSet, nodes[2].StatefulSet})
-	require.Empty(t, slices.Concat(conflicts.Unchecked, results.Unchecked))
+	require.Empty(t, slices.Concat(unchecked(conflicts), unchecked(results)))
 	var fixes []string
-	for _, f := range slices.Concat(conflicts.Findings, results.Findings) {
+	for _, f := range slices.Concat(certain(conflicts), certain(results)) {
 		fixes = append(fixes, f.Advice.String())
 	}
 	return strings.Join(fixes, "\n")
@@ -105,8 +105,8 @@ func TestAnUnreadableToolIsNoFinding(t *testing.T) {
 	clients.Dynamic = dynamicfake.NewSimpleDynamicClientWithCustomListKinds(runtime.NewScheme(),
 		map[schema.GroupVersionResource]string{helmRelease.resource: "HelmReleaseList"})
 	r := Find(t.Context(), clients, nodesOf(set))
-	require.Empty(t, r.Findings)
-	require.Len(t, r.Unchecked, 1)
+	require.Empty(t, certain(r))
+	require.Len(t, unchecked(r), 1)
 }
 
 func TestSyncOptionsThatBypassAnApplyAreNamed(t *testing.T) {
@@ -117,8 +117,8 @@ func TestSyncOptionsThatBypassAnApplyAreNamed(t *testing.T) {
 	clients.Dynamic = dynamicfake.NewSimpleDynamicClient(runtime.NewScheme(), parse[unstructured.Unstructured](t,
 		"{apiVersion: argoproj.io/v1alpha1, kind: Application, metadata: {name: chain}, spec: {syncPolicy: {syncOptions: [Replace=true]}}}"))
 	var fixes []string
-	for _, f := range Find(t.Context(), clients, nodesOf(set)).Findings {
-		if f.CanStopValidators {
+	for _, f := range certain(Find(t.Context(), clients, nodesOf(set))) {
+		if f.Severity == diag.Failed {
 			fixes = append(fixes, f.Advice.String())
 		}
 	}

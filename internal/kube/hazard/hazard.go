@@ -17,35 +17,25 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/remedy/edit"
 )
 
-// Finding is a hazardous setting, with the command or the edit that corrects it.
-type Finding struct {
-	Message string
-	Advice  remedy.Advice
-	// Kind is set only in the findings of Find and FindHealthCheckGaps.
-	Kind Kind
-	// FixedInTemplate is true if only a running pod has the hazard, and its pod template does not.
-	FixedInTemplate bool
-	// CanStopValidators is true if a routine commit can stop validators that are in consensus.
-	CanStopValidators bool
-}
-
 // FindUnpausedRollout returns a finding if the controller of a StatefulSet would restart validators when the pod
 // template changes. That is unsafe: the controller waits only for a pod's readiness, not for its signatures, and it
 // ignores other StatefulSets. A rollout is paused by a partition above all ordinals, or by OnDelete.
-func FindUnpausedRollout(set *appsv1.StatefulSet) (Finding, bool) {
+func FindUnpausedRollout(set *appsv1.StatefulSet) (diag.Finding, bool) {
 	strategy := set.Spec.UpdateStrategy
 	if strategy.Type == appsv1.OnDeleteStatefulSetStrategyType {
-		return Finding{}, false
+		return diag.Finding{}, false
 	}
 	if r := strategy.RollingUpdate; r != nil && ptr.Deref(r.Partition, 0) >= max(ptr.Deref(set.Spec.Replicas, 1), 1) {
-		return Finding{}, false
+		return diag.Finding{}, false
 	}
-	return Finding{
+	return diag.Finding{
+		Check: diag.UpdateStrategy, Severity: diag.Failed,
 		Message: DescribeUnpausedRollout([]string{set.Name}),
 		Advice:  edit.Patch("StatefulSet", set, `{"spec":{"updateStrategy":{"type":"RollingUpdate","rollingUpdate":{"partition":1000}}}}`).Advice(),
 	}, true
@@ -65,9 +55,10 @@ func CanPauseRollout(set *appsv1.StatefulSet) bool { return metav1.GetController
 // FindVolumeDeletionRisk returns a finding if a PersistentVolumeClaim would be deleted together with the validator's
 // workload. set is nil for a workload that is not a StatefulSet. The data survives if the volume's reclaim policy is
 // Retain.
-func FindVolumeDeletionRisk(claim *corev1.PersistentVolumeClaim, set *appsv1.StatefulSet) (Finding, bool) {
-	deletedBy := func(cause string, command remedy.Command) (Finding, bool) {
-		return Finding{
+func FindVolumeDeletionRisk(claim *corev1.PersistentVolumeClaim, set *appsv1.StatefulSet) (diag.Finding, bool) {
+	deletedBy := func(cause string, command remedy.Command) (diag.Finding, bool) {
+		return diag.Finding{
+			Check: diag.VolumeClaims, Severity: diag.Failed,
 			Message: fmt.Sprintf("%s deletes PersistentVolumeClaim %s with the signing state", cause, claim.Name), Advice: command.Advice(),
 		}, true
 	}
@@ -95,7 +86,7 @@ func FindVolumeDeletionRisk(claim *corev1.PersistentVolumeClaim, set *appsv1.Sta
 	if name := claim.Labels["kustomize.toolkit.fluxcd.io/name"]; name != "" && prunable {
 		return deletedBy("pruning the Flux Kustomization "+name, annotate(fluxPrune+"=disabled"))
 	}
-	return Finding{}, false
+	return diag.Finding{}, false
 }
 
 func retentionPolicyDeletes(set *appsv1.StatefulSet, claim *corev1.PersistentVolumeClaim) bool {

@@ -16,6 +16,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
 	"github.com/rollcall-dev/rollcall/test/kubetest"
 )
@@ -44,17 +45,17 @@ func TestTheFixesRemoveTheHazardsAndKeepThePods(t *testing.T) {
 		return p
 	}
 	first := awaitPod("val-0")
-	find := func() map[hazard.Kind]string {
-		set, fixes := s.StatefulSet(t, "val"), map[hazard.Kind]string{}
+	find := func() map[diag.Check]string {
+		set, fixes := s.StatefulSet(t, "val"), map[diag.Check]string{}
 		nodes := []hazard.Node{hazard.NodeOf("val-0", set, nil), hazard.NodeOf("val-1", set, nil)}
 		nodes[0].RPC = "http://val-0.val:26657"
-		for _, f := range hazard.Find(ctx, s.Clients(t, "doctor"), nodes).Findings {
-			fixes[f.Kind] = f.Advice.String()
+		for _, f := range diag.AtLeast(diag.Warning, hazard.Find(ctx, s.Clients(t, "doctor"), nodes)) {
+			fixes[f.Check] = f.Advice.String()
 		}
 		return fixes
 	}
 	fixes := find()
-	run := func(kind hazard.Kind, start string) {
+	run := func(kind diag.Check, start string) {
 		_, rest, found := strings.Cut(fixes[kind], start)
 		require.True(t, found, "%s: %s", kind, fixes[kind])
 		sh := exec.CommandContext(ctx, "sh", "-ec", start+rest)
@@ -63,13 +64,13 @@ func TestTheFixesRemoveTheHazardsAndKeepThePods(t *testing.T) {
 		require.NoError(t, err, "%s", out)
 	}
 
-	run(hazard.UnreadyAddress, "kubectl -n")
-	run(hazard.OrderedReady, "kubectl -n")
+	run(diag.RPCServices, "kubectl -n")
+	run(diag.PodManagement, "kubectl -n")
 	second := awaitPod("val-1") // although val-0 is not ready
 	require.Equal(t, first.UID, awaitPod("val-0").UID)
-	require.Equal(t, map[hazard.Kind]string{hazard.PeersByPodName: fixes[hazard.PeersByPodName]}, find())
+	require.Equal(t, map[diag.Check]string{diag.PeerAddresses: fixes[diag.PeerAddresses]}, find())
 
-	run(hazard.PeersByPodName, "for pod in")
+	run(diag.PeerAddresses, "for pod in")
 	service, err := core.Services(s.NS).Get(ctx, "val-1-p2p", metav1.GetOptions{})
 	require.NoError(t, err)
 	require.Equal(t, map[string]string{appsv1.StatefulSetPodNameLabel: second.Labels[appsv1.StatefulSetPodNameLabel]}, service.Spec.Selector)

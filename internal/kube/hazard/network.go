@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -19,10 +20,10 @@ import (
 
 // FindInNetwork calls Find for the chain nodes of a network that have a pod or should have a pod. It fails only if it
 // cannot read their StatefulSets or pods.
-func FindInNetwork(ctx context.Context, clients *kube.Clients, vnet *v1alpha1.ValidatorNetwork, states *workload.NodeStates) (Report, error) {
+func FindInNetwork(ctx context.Context, clients *kube.Clients, vnet *v1alpha1.ValidatorNetwork, states *workload.NodeStates) ([]diag.Finding, error) {
 	nodes, err := readNodes(ctx, clients, vnet, states)
 	if err != nil {
-		return Report{}, err
+		return nil, err
 	}
 	return Find(ctx, clients, nodes), nil
 }

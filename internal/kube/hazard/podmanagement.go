@@ -5,6 +5,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
@@ -14,7 +15,7 @@ func (s *search) checkPodManagement(set *appsv1.StatefulSet) {
 	if workload.Replicas(set) < 2 || set.Spec.PodManagementPolicy == appsv1.ParallelPodManagement {
 		return
 	}
-	s.add(Finding{Kind: OrderedReady, Advice: ParallelPolicyAdvice(set), Message: fmt.Sprintf(
+	s.add(diag.Finding{Check: diag.PodManagement, Advice: ParallelPolicyAdvice(set), Message: fmt.Sprintf(
 		"StatefulSet %s has podManagementPolicy: OrderedReady, so Kubernetes does not recreate a lost pod while a lower pod is not ready", set.Name)})
 }
 

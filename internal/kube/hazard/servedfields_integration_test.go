@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
 	"github.com/rollcall-dev/rollcall/test/kubetest"
 )
@@ -50,8 +51,8 @@ func TestOnlyAServedFieldIsAdvised(t *testing.T) {
 	requireAdvice := func(want string) {
 		t.Helper()
 		require.EventuallyWithT(t, func(c *assert.CollectT) { // the OpenAPI document follows a CRD with a delay
-			found := hazard.Find(t.Context(), clients, []hazard.Node{hazard.NodeOf("val-0", set, nil)}).Findings
-			i := slices.IndexFunc(found, func(f hazard.Finding) bool { return f.Kind == hazard.GitOpsSelfHeal })
+			found := diag.AtLeast(diag.Warning, hazard.Find(t.Context(), clients, []hazard.Node{hazard.NodeOf("val-0", set, nil)}))
+			i := slices.IndexFunc(found, func(f diag.Finding) bool { return f.Check == diag.GitOpsSelfHeal })
 			require.GreaterOrEqual(c, i, 0)
 			require.Regexp(c, want, found[i].Advice.String())
 		}, time.Minute, 200*time.Millisecond)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/kube/script"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 
@@ -108,7 +109,7 @@ func (s *search) configMap(ctx context.Context, name string) map[string]string {
 	if err == nil {
 		s.configMaps[name] = object
 	} else if !apierrors.IsNotFound(err) {
-		s.addUnchecked(DoubleSignCheck, "cannot read ConfigMap %s, which may set double_sign_check_height: %v", name, err)
+		s.addUnchecked(diag.DoubleSignHeight, "cannot read ConfigMap %s, which may set double_sign_check_height: %v", name, err)
 	}
 	return s.configMaps[name].Data
 }

@@ -20,7 +20,7 @@ func UsesRemoteSigner(ctx context.Context, c *kube.Clients, pod *corev1.Pod) boo
 	for _, from := range scan.settingSources(ctx, pod) {
 		if matches := signerSetting.FindAllStringSubmatch(from.text, -1); len(matches) > 0 {
 			// The first source that has the setting decides, and within that source the last value counts.
-			return matches[len(matches)-1][1] != "" && len(scan.Unchecked) == 0
+			return matches[len(matches)-1][1] != "" && len(scan.findings) == 0
 		}
 	}
 	return false

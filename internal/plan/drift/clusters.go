@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
@@ -14,9 +15,9 @@ import (
 // The kinds of drift in a network that spans several Kubernetes clusters.
 const (
 	// ClusterUnknown means that a validator's cluster cannot be read.
-	ClusterUnknown Kind = v1alpha1.ReasonClusterUnknown
+	ClusterUnknown diag.Reason = v1alpha1.ReasonClusterUnknown
 	// ClusterChanged means that the spec assigns a validator to another cluster than the cluster in which it runs.
-	ClusterChanged Kind = v1alpha1.ReasonClusterChanged
+	ClusterChanged diag.Reason = v1alpha1.ReasonClusterChanged
 )
 
 // reportClusters reports the nodes whose cluster cannot be read, or differs from the spec.

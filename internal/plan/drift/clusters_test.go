@@ -56,7 +56,7 @@ func TestOnlyStartedWorkContinuesWithoutACluster(t *testing.T) {
 			r := drift.Find(s.n, s.c, s.o)
 			var found []string
 			for _, d := range r.Differences {
-				found = append(found, string(d.Kind))
+				found = append(found, string(d.Reason))
 			}
 			require.Equal(t, c.found, strings.Join(found, " "))
 			repair := ""

@@ -18,6 +18,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
@@ -26,38 +27,35 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// Kind classifies a difference.
-type Kind string
-
 // The kinds of differences.
 const (
-	DesiredCountChanged Kind = v1alpha1.ReasonWishChanged      // the desired count differs from that of the last operation
-	ReplicasChanged     Kind = v1alpha1.ReasonReplicasChanged  // the StatefulSet was scaled by another client
-	OutOfBounds         Kind = v1alpha1.ReasonOutOfBounds      // the StatefulSet has fewer or more pods than spec.safety or the quorum allows
-	NotStaked           Kind = v1alpha1.ReasonNotStaked        // a desired validator runs, but has no stake
-	StakedButNotDesired Kind = v1alpha1.ReasonStakedButGone    // a validator has a stake, but is no longer desired
-	Jailed              Kind = v1alpha1.ReasonJailed           // the chain has jailed a desired validator
-	Tombstoned          Kind = v1alpha1.ReasonTombstoned       // a desired validator is banned permanently for double signing
-	OutsideActiveSet    Kind = v1alpha1.ReasonOutsideActiveSet // a validator is staked, but the chain's active set is full
-	NotSigning          Kind = v1alpha1.ReasonSilent           // a validator is in the consensus set and runs, but does not sign
-	PodMissing          Kind = v1alpha1.ReasonPodMissing       // a desired validator has no pod
-	PodStuck            Kind = v1alpha1.ReasonPodStuck         // a pod crashes, cannot start or does not terminate
-	ExternalValidator   Kind = v1alpha1.ReasonForeignValidator // the consensus set has a validator that this network does not manage
-	StateLost           Kind = v1alpha1.ReasonStateLost        // the status lacks validators that are in consensus
-	RunDied             Kind = v1alpha1.ReasonRunDied          // an operation's run ended without reporting a result
-	TemplatePending     Kind = v1alpha1.ReasonTemplateWaits    // pods lack their StatefulSet's current template, and its rollout is paused
+	DesiredCountChanged diag.Reason = v1alpha1.ReasonWishChanged      // the desired count differs from that of the last operation
+	ReplicasChanged     diag.Reason = v1alpha1.ReasonReplicasChanged  // the StatefulSet was scaled by another client
+	OutOfBounds         diag.Reason = v1alpha1.ReasonOutOfBounds      // the StatefulSet has fewer or more pods than spec.safety or the quorum allows
+	NotStaked           diag.Reason = v1alpha1.ReasonNotStaked        // a desired validator runs, but has no stake
+	StakedButNotDesired diag.Reason = v1alpha1.ReasonStakedButGone    // a validator has a stake, but is no longer desired
+	Jailed              diag.Reason = v1alpha1.ReasonJailed           // the chain has jailed a desired validator
+	Tombstoned          diag.Reason = v1alpha1.ReasonTombstoned       // a desired validator is banned permanently for double signing
+	OutsideActiveSet    diag.Reason = v1alpha1.ReasonOutsideActiveSet // a validator is staked, but the chain's active set is full
+	NotSigning          diag.Reason = v1alpha1.ReasonSilent           // a validator is in the consensus set and runs, but does not sign
+	PodMissing          diag.Reason = v1alpha1.ReasonPodMissing       // a desired validator has no pod
+	PodStuck            diag.Reason = v1alpha1.ReasonPodStuck         // a pod crashes, cannot start or does not terminate
+	ExternalValidator   diag.Reason = v1alpha1.ReasonForeignValidator // the consensus set has a validator that this network does not manage
+	StateLost           diag.Reason = v1alpha1.ReasonStateLost        // the status lacks validators that are in consensus
+	RunDied             diag.Reason = v1alpha1.ReasonRunDied          // an operation's run ended without reporting a result
+	TemplatePending     diag.Reason = v1alpha1.ReasonTemplateWaits    // pods lack their StatefulSet's current template, and its rollout is paused
 
-	TransitionPending  Kind = v1alpha1.ReasonTransitionPending  // a restart or key change is not verified, and no run continues it
-	MixedRevisions     Kind = v1alpha1.ReasonMixedRevisions     // a lost pod would be recreated from an earlier revision
-	StrategyOverridden Kind = v1alpha1.ReasonStrategyOverridden // a StatefulSet still has the OnDelete strategy that a run has set
-	RolloutUnpaused    Kind = v1alpha1.ReasonRolloutUnpaused    // Kubernetes would deploy a changed template itself
-	NodeLost           Kind = v1alpha1.ReasonNodeLost           // the Kubernetes node of a validator's pod does not respond
-	UpgradePending     Kind = v1alpha1.ReasonUpgradePending     // the height of an entry of spec.upgrades is near
-	UpgradeIncomplete  Kind = v1alpha1.ReasonUpgradeIncomplete  // a node lacks the binary of a started upgrade, or would lose it
+	TransitionPending  diag.Reason = v1alpha1.ReasonTransitionPending  // a restart or key change is not verified, and no run continues it
+	MixedRevisions     diag.Reason = v1alpha1.ReasonMixedRevisions     // a lost pod would be recreated from an earlier revision
+	StrategyOverridden diag.Reason = v1alpha1.ReasonStrategyOverridden // a StatefulSet still has the OnDelete strategy that a run has set
+	RolloutUnpaused    diag.Reason = v1alpha1.ReasonRolloutUnpaused    // Kubernetes would deploy a changed template itself
+	NodeLost           diag.Reason = v1alpha1.ReasonNodeLost           // the Kubernetes node of a validator's pod does not respond
+	UpgradePending     diag.Reason = v1alpha1.ReasonUpgradePending     // the height of an entry of spec.upgrades is near
+	UpgradeIncomplete  diag.Reason = v1alpha1.ReasonUpgradeIncomplete  // a node lacks the binary of a started upgrade, or would lose it
 )
 
 // Kinds lists every kind.
-var Kinds = []Kind{
+var Kinds = []diag.Reason{
 	DesiredCountChanged, ReplicasChanged, OutOfBounds, NotStaked, StakedButNotDesired, Jailed, Tombstoned, OutsideActiveSet, NotSigning,
 	PodMissing, PodStuck, ExternalValidator, StateLost, RunDied, TemplatePending,
 	OrderChanged, OrderContradicted, Halted, TransitionPending, MixedRevisions, StrategyOverridden, UpgradePending, UpgradeIncomplete,
@@ -174,18 +172,24 @@ func externalReported(vnet *v1alpha1.ValidatorNetwork) bool {
 	return condition != nil && strings.Contains(condition.Message, string(ExternalValidator)+": ")
 }
 
-func (f *finder) add(kind Kind, subject, observation string, action remedy.Advice) {
-	f.Differences = append(f.Differences, Difference{Kind: kind, Subject: subject, Observation: observation, Action: action})
+func (f *finder) add(kind diag.Reason, subject, observation string, action remedy.Advice) {
+	f.addWithRepairAndAdvice(kind, subject, observation, action, remedy.None)
+}
+
+func (f *finder) addWithRepairAndAdvice(kind diag.Reason, subject, observation string, action, advice remedy.Advice) {
+	f.Differences = append(f.Differences, diag.Finding{
+		Check: diag.Conditions, Severity: diag.Failed, Reason: kind, Subjects: []string{subject}, Message: observation, Repair: action, Advice: advice,
+	})
 }
 
 // addForUser adds a difference that only a user can fix, with the advice from a health finding.
-func (f *finder) addForUser(kind Kind, subject, observation string, finding census.Finding) {
+func (f *finder) addForUser(kind diag.Reason, subject, observation string, finding diag.Finding) {
 	f.addWithAdvice(kind, subject, observation, finding.FullAdvice())
 }
 
 // addWithAdvice adds a difference that only a user can fix.
-func (f *finder) addWithAdvice(kind Kind, subject, observation string, advice remedy.Advice) {
-	f.Differences = append(f.Differences, Difference{kind, subject, observation, remedy.New("not repaired: %s", advice), advice})
+func (f *finder) addWithAdvice(kind diag.Reason, subject, observation string, advice remedy.Advice) {
+	f.addWithRepairAndAdvice(kind, subject, observation, remedy.New("not repaired: %s", advice), advice)
 }
 
 // actionByPolicy returns the action to report for a difference. It returns the given action, unless spec.drift.policy

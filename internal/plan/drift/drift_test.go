@@ -314,10 +314,10 @@ func TestWhatIsFoundAndWhatIsDone(t *testing.T) {
 			r := drift.Find(s.n, s.c, s.o)
 			var found []string
 			for _, d := range r.Differences {
-				found = append(found, string(d.Kind)+" "+d.Subject)
-				require.NotEmpty(t, d.Observation)
-				require.NotEmpty(t, d.Action.String())
-				require.Contains(t, drift.Kinds, d.Kind)
+				found = append(found, string(d.Reason)+" "+d.Subject())
+				require.NotEmpty(t, d.Message)
+				require.NotEmpty(t, d.Repair.String())
+				require.Contains(t, drift.Kinds, d.Reason)
 			}
 			require.Equal(t, tc.found, strings.Join(found, "; "))
 			repair := ""

@@ -5,6 +5,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -14,7 +15,7 @@ import (
 
 // FollowerDown is the kind for a follower (a managed node without a stake) that does not follow the chain, or is
 // wrongly listed as a follower.
-const FollowerDown Kind = v1alpha1.ReasonFollowerDown
+const FollowerDown diag.Reason = v1alpha1.ReasonFollowerDown
 
 // reportFollowers reports the followers that need a user. They block no repair.
 func (f *finder) reportFollowers() {
@@ -23,12 +24,12 @@ func (f *finder) reportFollowers() {
 		observation := "does not follow the chain: " + finding.Message
 		switch misconfiguration, _ := f.observed.FollowerMisconfiguration(follower); {
 		case misconfiguration != "":
-			f.addForUser(FollowerDown, finding.Node, "is no follower of this chain: "+finding.Message, finding)
-		case finding.State != census.Down:
+			f.addForUser(FollowerDown, finding.Subject(), "is no follower of this chain: "+finding.Message, finding)
+		case finding.Severity != diag.Failed:
 		case f.followerWaitReason(follower) != "":
-			f.add(FollowerDown, finding.Node, observation, remedy.Text(f.followerWaitReason(follower)))
+			f.add(FollowerDown, finding.Subject(), observation, remedy.Text(f.followerWaitReason(follower)))
 		default:
-			f.addForUser(FollowerDown, finding.Node, observation, finding)
+			f.addForUser(FollowerDown, finding.Subject(), observation, finding)
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
@@ -19,10 +20,10 @@ import (
 // last accepted plan. Before it exists, the desired count selects the first validators in the spec's order.
 const (
 	// OrderChanged means that an edit of spec.retired or spec.workload.names contradicts status.members.
-	OrderChanged Kind = "OrderChanged"
+	OrderChanged diag.Reason = "OrderChanged"
 	// OrderContradicted means that status.members is not recorded yet, and the spec selects other validators than those
 	// that have a stake on the chain.
-	OrderContradicted Kind = "OrderContradictsChain"
+	OrderContradicted diag.Reason = "OrderContradictsChain"
 )
 
 // reportUnverifiedOrder checks a network that has no status.members yet. If applying the spec would stake or unstake a
@@ -87,7 +88,7 @@ func (f *finder) reportMembership() {
 }
 
 // reportManualChange reports a stake or an unstake that was made outside Rollcall.
-func (f *finder) reportManualChange(kind Kind, validator *census.Validator, name string) {
+func (f *finder) reportManualChange(kind diag.Reason, validator *census.Validator, name string) {
 	observation, advice := plan.DescribeManualChange(f.vnet, f.observed, *validator)
 	if validator.IsStaked() && !f.observed.MightHavePod(*validator) {
 		observation += ", and has no pod"

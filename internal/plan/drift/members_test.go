@@ -98,7 +98,7 @@ func TestOnlyANameOrACountMovesStake(t *testing.T) {
 			r := drift.Find(s.n, s.c, s.o)
 			var found []string
 			for _, d := range r.Differences {
-				found = append(found, string(d.Kind)+" "+d.Subject)
+				found = append(found, string(d.Reason)+" "+d.Subject())
 			}
 			require.Equal(t, c.found, strings.Join(found, "; "))
 			repair := ""

@@ -8,6 +8,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan/drift"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -18,7 +19,7 @@ func TestAcceptedWorkIsFinishedUnderEveryPolicy(t *testing.T) {
 	pending := func(t v1alpha1.Transition) func(*scene) { return func(s *scene) { network.SetTransition(s.n, 2, &t) } }
 	for name, c := range map[string]struct {
 		change func(*scene)
-		kind   drift.Kind
+		kind   diag.Reason
 		repair string
 	}{
 		"a restart":                    {pending(v1alpha1.Transition{Kind: v1alpha1.TransitionRestart}), drift.TransitionPending, "roll"},

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
@@ -13,9 +14,9 @@ import (
 
 const (
 	// Diverged is the kind of drift in which a node has computed another app hash than the chain.
-	Diverged = Kind(census.ReasonDiverged)
+	Diverged = census.ReasonDiverged
 	// HaltHeightPending is the kind of drift in which the nodes' halt height does not match spec.upgrades.
-	HaltHeightPending Kind = "HaltHeightPending"
+	HaltHeightPending diag.Reason = "HaltHeightPending"
 )
 
 // reportDivergence reports a node with a wrong app hash, and returns true if the validator needs no further checks. A

@@ -20,7 +20,7 @@ func TestADivergedValidatorIsNotUnjailed(t *testing.T) {
 	s.n.Spec.Safety.Unjail = true
 	s.c.Get(2).Divergence = "the node has another app hash"
 	r := drift.Find(s.n, s.c, s.o)
-	require.Equal(t, drift.Diverged, r.Differences[0].Kind, r.Summary())
+	require.Equal(t, drift.Diverged, r.Differences[0].Reason, r.Summary())
 	require.Nil(t, r.Repair)
 }
 
@@ -34,7 +34,7 @@ func TestADeclaredHaltHeightIsRolledOutUnlessItIsTooNear(t *testing.T) {
 		}
 		r := drift.Find(s.n, s.c, s.o)
 		require.Len(t, r.Differences, 1, r.Summary())
-		require.Equal(t, drift.HaltHeightPending, r.Differences[0].Kind)
+		require.Equal(t, drift.HaltHeightPending, r.Differences[0].Reason)
 		return r
 	}
 	require.Equal(t, operation.Roll, find(1000).Repair.Operation)

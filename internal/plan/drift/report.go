@@ -3,29 +3,18 @@ package drift
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
 
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
-
-// Difference is one deviation from the desired state.
-type Difference struct {
-	Kind Kind
-	// Subject is what differs: a validator's pod, an address, or an object.
-	Subject string
-	// Observation describes the observed state, with its cause if that is known.
-	Observation string
-	// Action is the action that the reconcile step takes.
-	Action remedy.Advice
-	// Advice is the advice for the user, and may be empty.
-	Advice remedy.Advice
-}
 
 // Repair is the operation that brings the network to its desired state.
 type Repair struct {
@@ -56,7 +45,7 @@ type Report struct {
 	// chain stops.
 	FaultTolerance int
 	TargetCount    int // number of validators that the network should have
-	Differences    []Difference
+	Differences    []diag.Finding
 	// Repair is nil if no repair is needed or allowed.
 	Repair *Repair
 	// Work is the ID under which status.attempts counts the repeated runs of Repair. Backoff is how long a continuously
@@ -95,21 +84,23 @@ func (r Report) describe(withoutDrift string) remedy.Advice {
 		parts = append(parts, remedy.Text(externalNote)) // omit their number, because each change of it would cause a write of the status
 	}
 	// Differences that differ only in their subject are merged into one part.
-	var distinct []Difference
-	subjects := map[Difference][]string{}
+	var distinct []diag.Finding
 	for _, difference := range r.Differences {
-		key := Difference{Kind: difference.Kind, Observation: difference.Observation, Advice: difference.Advice}
-		subjects[key] = append(subjects[key], difference.Subject)
-		if len(subjects[key]) == 1 {
-			distinct = append(distinct, key)
+		i := slices.IndexFunc(distinct, func(f diag.Finding) bool {
+			return f.Reason == difference.Reason && f.Message == difference.Message && f.Advice == difference.Advice
+		})
+		if i < 0 {
+			distinct = append(distinct, difference)
+		} else {
+			distinct[i].Subjects = append(slices.Clip(distinct[i].Subjects), difference.Subjects...)
 		}
 	}
 	for _, difference := range distinct {
-		subject := strings.Join(subjects[difference], ", ")
-		if len(subjects[difference]) > 1 {
+		subject := strings.Join(difference.Subjects, ", ")
+		if len(difference.Subjects) > 1 {
 			subject = "each of " + subject
 		}
-		line := remedy.New("%s: %s %s", difference.Kind, subject, difference.Observation)
+		line := remedy.New("%s: %s %s", difference.Reason, subject, difference.Message)
 		if !difference.Advice.IsEmpty() {
 			line = remedy.New("%s (%s)", line, difference.Advice)
 		}
@@ -123,7 +114,7 @@ func (r Report) Write(w io.Writer) error {
 	table := tabwriter.NewWriter(w, 2, 4, 2, ' ', 0)
 	fmt.Fprintln(table, "DRIFT\tSUBJECT\tFOUND\tACTION")
 	for _, difference := range r.Differences {
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\n", difference.Kind, difference.Subject, difference.Observation, difference.Action)
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\n", difference.Reason, difference.Subject(), difference.Message, difference.Repair)
 	}
 	return table.Flush()
 }
@@ -133,5 +124,5 @@ func (r Report) Reason() string {
 	if len(r.Differences) == 0 {
 		return "AsWanted"
 	}
-	return string(r.Differences[0].Kind)
+	return string(r.Differences[0].Reason)
 }

@@ -107,8 +107,8 @@ func (f *finder) reportScaled(request network.DesiredCount, desired, running int
 	case f.vnet.Spec.Drift.Policy == v1alpha1.DriftRestore:
 		f.add(ReplicasChanged, set, fmt.Sprintf("was scaled from %d to %d by %s", desired, running, scaledBy), f.actionByPolicy(scaleBack))
 	case running < desired && !f.removalRefusal(f.firstValidators(running)).IsEmpty(): // a validator that keeps its stake needs its pod
-		f.Differences = append(f.Differences, Difference{ReplicasChanged, set, fmt.Sprintf("was scaled from %d to %d by %s", desired, running, scaledBy),
-			f.actionByPolicy(scaleBack), f.removalRefusal(f.firstValidators(running))})
+		f.addWithRepairAndAdvice(ReplicasChanged, set, fmt.Sprintf("was scaled from %d to %d by %s", desired, running, scaledBy),
+			f.actionByPolicy(scaleBack), f.removalRefusal(f.firstValidators(running)))
 	default:
 		f.TargetCount = running
 		f.add(ReplicasChanged, set, fmt.Sprintf("was scaled from %d to %d by %s", desired, running, scaledBy),

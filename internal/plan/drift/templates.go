@@ -53,7 +53,7 @@ func (f *finder) reportPendingTemplates() {
 	}
 	for _, set := range slices.Sorted(maps.Keys(outdatedPods)) {
 		observation := "has a new pod template that is pending for " + plan.CountNoun(outdatedPods[set], "pod")
-		f.Differences = append(f.Differences, Difference{Kind: TemplatePending, Subject: set, Observation: observation, Action: action, Advice: advice})
+		f.addWithRepairAndAdvice(TemplatePending, set, observation, action, advice)
 	}
 	f.Rollout = (network.RolloutProgress{State: state, Advice: action})
 	switch {

@@ -3,12 +3,13 @@ package drift
 import (
 	"fmt"
 
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
 // TransactionPending is the kind of drift in which a transaction was sent, and may still be included in a block.
-const TransactionPending = Kind(network.ReasonTransactionPending)
+const TransactionPending = diag.Reason(network.ReasonTransactionPending)
 
 // reportTransactions reports the transactions in flight. They do not block a repair, because the operation itself waits
 // for them.

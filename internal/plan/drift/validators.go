@@ -5,6 +5,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
@@ -15,7 +16,7 @@ import (
 // This file reports the drift of the chain and of each validator: problems with its pod, its stake or its signatures.
 
 // Halted is the kind of drift in which the chain produces no blocks.
-const Halted = Kind(census.ReasonHalted)
+const Halted = census.ReasonHalted
 
 // reportChain reports a halted chain. For the validators of a halted chain, only pod problems are reported, and not
 // missing signatures.
@@ -72,7 +73,7 @@ func (f *finder) reportNotSigning(validator *census.Validator, name string) {
 	case f.isStarting(name):
 	case f.observed.IsDownButCovered(*validator):
 		f.addForUser(NotSigning, name, "does not vote, while another node of its signer does: "+finding.Message, finding)
-	case finding.State != census.Down, finding.Reason == census.ReasonHalted:
+	case finding.Severity != diag.Failed, finding.Reason == census.ReasonHalted:
 	case finding.Reason == census.ReasonNotSigning:
 		f.addForUser(NotSigning, name, "is ready and in the consensus set, but is not signing", finding)
 	default:

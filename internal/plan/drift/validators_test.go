@@ -10,6 +10,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan/drift"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -20,7 +21,7 @@ func TestAMemberThatDoesNotSignIsDriftWhateverItsPodShows(t *testing.T) {
 	now := time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
 	for name, c := range map[string]struct {
 		deleted *metav1.Time
-		kind    drift.Kind
+		kind    diag.Reason
 		found   string
 	}{
 		"its Kubernetes node is lost":   {nil, drift.NotSigning, "pod validator-2 on Kubernetes node worker-1 is not ready"},
@@ -38,8 +39,8 @@ func TestAMemberThatDoesNotSignIsDriftWhateverItsPodShows(t *testing.T) {
 			p.Name, p.Spec.NodeName, p.DeletionTimestamp, p.Status.Conditions = "validator-2", "worker-1", c.deleted, nil
 			r := drift.Find(s.n, s.c, s.o)
 			require.Len(t, r.Differences, 1, r.Summary())
-			require.Equal(t, c.kind, r.Differences[0].Kind)
-			require.Contains(t, r.Differences[0].Observation, c.found)
+			require.Equal(t, c.kind, r.Differences[0].Reason)
+			require.Contains(t, r.Differences[0].Message, c.found)
 		})
 	}
 }
@@ -50,7 +51,7 @@ func TestAHaltIsOneDifference(t *testing.T) {
 	s.c.Progress = census.ChainHalted
 	r := drift.Find(s.n, s.c, s.o)
 	require.Len(t, r.Differences, 1, r.Summary())
-	require.Equal(t, drift.Halted, r.Differences[0].Kind)
+	require.Equal(t, drift.Halted, r.Differences[0].Reason)
 	require.Zero(t, r.FaultTolerance)
 	require.Nil(t, r.Repair)
 }
@@ -66,5 +67,5 @@ func TestTheAdviceNamesThePodOfAValidatorWithItsOwnWorkload(t *testing.T) {
 	s.c.Get(1).Pod.Status = corev1.PodStatus{Conditions: []corev1.PodCondition{{Type: corev1.PodScheduled, Status: corev1.ConditionFalse}}}
 	r := drift.Find(s.n, s.c, s.o)
 	require.Len(t, r.Differences, 1, r.Summary())
-	require.Contains(t, r.Differences[0].Action.String(), "kubectl describe pod bob-pocketd-0")
+	require.Contains(t, r.Differences[0].Repair.String(), "kubectl describe pod bob-pocketd-0")
 }

@@ -5,7 +5,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
-	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
@@ -28,10 +28,10 @@ func RecordKeyMismatches(n *v1alpha1.ValidatorNetwork, observed map[int]string) 
 // SetStalledForKeyMismatches sets the Stalled condition for the given key mismatches, or clears it if there are none. It returns
 // whether the condition has changed. Only a user can fix a Secret, and until then no rollback, upgrade or repair can
 // replace the pod.
-func SetStalledForKeyMismatches(n *v1alpha1.ValidatorNetwork, findings []census.Finding) (changed bool) {
+func SetStalledForKeyMismatches(n *v1alpha1.ValidatorNetwork, findings []diag.Finding) (changed bool) {
 	var lines []remedy.Advice
 	for _, finding := range findings {
-		lines = append(lines, remedy.New("%s: %s; %s", finding.Node, finding.Message, finding.FullAdvice()))
+		lines = append(lines, remedy.New("%s: %s; %s", finding.Subject(), finding.Message, finding.FullAdvice()))
 	}
 	return setConditionForReason(n, v1alpha1.ConditionStalled, len(findings) > 0, v1alpha1.ReasonKeyMismatch, remedy.Join("; ", lines...))
 }

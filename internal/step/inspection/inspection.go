@@ -13,6 +13,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
 	"github.com/rollcall-dev/rollcall/internal/kube"
@@ -41,8 +42,8 @@ type Node struct {
 }
 
 // Check reports what the pod's spec and its earlier inspections show about the deletion of the pod.
-func (n Node) Check(ctx context.Context) (restartcheck.Result, error) {
-	return n.Session.RestartChecker(n.NodeStates).Check(ctx, restartcheck.DataCheck, restartcheck.Restart{Ordinal: n.Ordinal, OnlyStops: true})
+func (n Node) Check(ctx context.Context) (diag.Finding, error) {
+	return n.Session.RestartChecker(n.NodeStates).Check(ctx, diag.DataDirectory, restartcheck.Restart{Ordinal: n.Ordinal, OnlyStops: true})
 }
 
 // Inspect runs the inspections that a pod needs, and copies their results into the pod of n.NodeStates.
@@ -61,7 +62,7 @@ func (n Node) Inspect(ctx context.Context) error {
 			return step.PollResult{}, kube.WrapAPIError(err, "get", "pods", s.Clients.Namespace, listed.Name)
 		}
 		listed.Status, listed.DeletionTimestamp = pod.Status, pod.DeletionTimestamp
-		if result, err := n.Check(ctx); err != nil || !result.NeedsInspection {
+		if result, err := n.Check(ctx); err != nil || result.Reason != restartcheck.ReasonInspectionDue {
 			return step.DoneIf(err == nil, "the result"), err
 		}
 		kind := s.RestartChecker(n.NodeStates).InspectionKind(pod)

@@ -7,6 +7,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/plan"
@@ -185,8 +186,8 @@ func checkKeyMounted(ctx context.Context, subject Subject) error {
 	if subject.Plan != nil { // checkPodCanStart includes this check during planning, unless the operation skips it
 		return nil
 	}
-	result, err := checker.Check(ctx, restartcheck.KeyMountCheck, restartcheck.Restart{Ordinal: subject.Ordinal, Revision: subject.Revision})
-	return cmp.Or(err, result.Err())
+	result, err := checker.Check(ctx, diag.KeyMount, restartcheck.Restart{Ordinal: subject.Ordinal, Revision: subject.Revision})
+	return cmp.Or(err, restartcheck.Refusal(result, "restarted"))
 }
 
 // checkPodCanStart checks that the next pod can start. The commands adopt and doctor report the same checks.
@@ -202,16 +203,16 @@ func checkPodCanStart(ctx context.Context, subject Subject) error {
 // repeated right before the deletion, because no later step could undo a loss.
 func requireDataSurvives(ctx context.Context, subject Subject) error {
 	result, err := CheckDataSurvives(ctx, subject)
-	return cmp.Or(err, result.Err())
+	return cmp.Or(err, restartcheck.Refusal(result, "restarted"))
 }
 
 // CheckDataSurvives reports whether the chain data survives the replacement of a pod. The result is empty if the
 // operation does not need the data.
-func CheckDataSurvives(ctx context.Context, subject Subject) (restartcheck.Result, error) {
+func CheckDataSurvives(ctx context.Context, subject Subject) (diag.Finding, error) {
 	if !dataWaivers.IsRequiredFor(subject.Purpose) || !transition.TraitsOf(subject.transition()).KeepsData() {
-		return restartcheck.Result{}, nil
+		return diag.Finding{}, nil
 	}
-	return subject.Session.RestartChecker(subject.NodeStates).Check(ctx, restartcheck.DataCheck, restartcheck.Restart{
+	return subject.Session.RestartChecker(subject.NodeStates).Check(ctx, diag.DataDirectory, restartcheck.Restart{
 		Ordinal: subject.Ordinal, Revision: subject.Revision,
 	})
 }

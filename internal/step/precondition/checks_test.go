@@ -13,6 +13,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -73,7 +74,7 @@ func TestARevisionWithoutTheKeyIsNotStarted(t *testing.T) {
 	s := sessionWith(revision(t, "v-running", 1, podSpec(true, true)), revision(t, "v-pending", 2, podSpec(false, true)))
 	u, keyless := pendingTemplate(s, "v1"), answer{fault.Refused, "does not mount the key"}
 	firstPod := &workload.NodeStates{Layout: s.Layout, ByOrdinal: map[int]workload.NodeState{0: {PodRevision: "v-running", NextPodRevision: "v-pending", TemplateRevision: "v-pending"}}}
-	waived := &Plan{Restart: restartcheck.Restart{Revision: "v-pending", SkippedChecks: []restartcheck.CheckName{restartcheck.KeyMountCheck}}}
+	waived := &Plan{Restart: restartcheck.Restart{Revision: "v-pending", SkippedChecks: []diag.Check{diag.KeyMount}}}
 	for name, c := range map[string]struct {
 		subject Subject
 		want    answer

@@ -31,8 +31,8 @@ func requireDataOnVolume(ctx context.Context, subject Subject) error {
 	}
 	node := inspection.Node{Session: subject.Session, NodeStates: subject.NodeStates, Ordinal: subject.Ordinal}
 	result, err := node.Check(ctx)
-	if err != nil || !result.NeedsInspection || subject.Session.Common.DryRun || guardswitch.DisabledByTest("inspect-volumes") {
-		return cmp.Or(err, result.Err())
+	if err != nil || result.Reason != restartcheck.ReasonInspectionDue || subject.Session.Common.DryRun || guardswitch.DisabledByTest("inspect-volumes") {
+		return cmp.Or(err, restartcheck.Refusal(result, "stopped"))
 	}
 	pod := subject.NodeStates.ByOrdinal[subject.Ordinal].Pod
 	if workload.IsKubernetesNodeLost(pod) {
@@ -45,7 +45,7 @@ func requireDataOnVolume(ctx context.Context, subject Subject) error {
 		return notInspectedError(subject, err)
 	}
 	result, err = node.Check(ctx)
-	return cmp.Or(err, result.Err())
+	return cmp.Or(err, restartcheck.Refusal(result, "stopped"))
 }
 
 // notInspectedError turns a lasting failure of an inspection into a refusal.

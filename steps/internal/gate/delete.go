@@ -8,7 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
-	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -136,7 +136,7 @@ func (d deleter) checkDeletions(
 		}
 		podIsGone := d.nodeStates.ByOrdinal[ordinal].Pod == nil || d.nodeStates.ByOrdinal[ordinal].Pod.UID != target.Pod.UID
 		dataResult, err := precondition.CheckDataSurvives(ctx, subject)
-		survivalKnown := err == nil && dataResult.Verdict != restartcheck.Unknown
+		survivalKnown := err == nil && dataResult.Severity != diag.Unknown
 		// Tests can disable the safety check "one-node-first", to show that all nodes could then lose their data at once.
 		if podIsGone || survivalKnown || guardswitch.DisabledByTest("one-node-first") {
 			ready = append(ready, d.replacement(target))

@@ -8,6 +8,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/configcopy"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -64,7 +65,7 @@ type RestartOptions struct {
 }
 
 // RestartCheckInput converts a transition into the input of package restartcheck.
-func RestartCheckInput(ordinal int, restart *v1alpha1.Transition, skip ...restartcheck.CheckName) restartcheck.Restart {
+func RestartCheckInput(ordinal int, restart *v1alpha1.Transition, skip ...diag.Check) restartcheck.Restart {
 	r := restartcheck.Restart{Ordinal: ordinal, Revision: restart.ToRevision, SkippedChecks: skip}
 	if transition.CanRollBack(restart) {
 		r.RollbackRevision = restart.FromRevision

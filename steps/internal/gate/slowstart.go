@@ -6,7 +6,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
-	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
@@ -47,8 +47,8 @@ func checkVolumeSetup(
 	if setup <= plan.RestartTime(session.Network) || session.Network.Spec.Safety.RestartSeconds > 0 || observed.IsHalted() {
 		return nil
 	}
-	result, err := session.RestartChecker(observed.NodeStates).Check(ctx, restartcheck.VolumeOwnershipCheck, RestartCheckInput(validator.Ordinal, restart))
-	if err != nil || result.Verdict != restartcheck.Warning {
+	result, err := session.RestartChecker(observed.NodeStates).Check(ctx, diag.VolumeOwnership, RestartCheckInput(validator.Ordinal, restart))
+	if err != nil || result.Severity != diag.Warning {
 		return err
 	}
 	budget, err := JailBudget(ctx, session, observed, &validator)

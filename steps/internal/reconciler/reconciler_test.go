@@ -11,6 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan/drift"
@@ -23,7 +24,7 @@ import (
 
 func TestWhatIsRepairedNow(t *testing.T) {
 	t.Parallel()
-	found := []drift.Difference{{Kind: "NotStaked", Subject: "validator-4", Observation: "has no stake"}}
+	found := []diag.Finding{{Reason: "NotStaked", Subjects: []string{"validator-4"}, Message: "has no stake"}}
 	mendable := drift.Report{Differences: found, Repair: &drift.Repair{Operation: "scale-up", DesiredCount: 5}}
 	for name, c := range map[string]struct {
 		report     drift.Report
@@ -38,7 +39,7 @@ func TestWhatIsRepairedNow(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			var shown []drift.Difference
+			var shown []diag.Finding
 			options := Options{Skip: c.skip, Show: func(r drift.Report) error { shown = r.Differences; return nil }}
 			s := &step.Session{}
 			s.Network = &v1alpha1.ValidatorNetwork{Status: v1alpha1.ValidatorNetworkStatus{Token: 7}}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/plan/drift"
@@ -24,7 +25,7 @@ func checkRestarts(ctx context.Context, s *step.Session, workloads *workload.Nod
 	var afterEviction, inRollingRestart []restartcheck.Restart
 	// Skip the scheduling check, because an obstacle such as a cordon is temporary. Also skip three checks that can
 	// only warn, because this function reports only refusals.
-	skip := []restartcheck.CheckName{restartcheck.SchedulingCheck, restartcheck.LivenessCheck, restartcheck.DigestsCheck, restartcheck.UnguardedRestartsCheck}
+	skip := []diag.Check{diag.Scheduling, diag.LivenessProbe, diag.ImageDigests, diag.UnguardedRestarts}
 	nodes := s.DesiredNodes()
 	// Check followers only if no validator has a pending template, so that a problem of a follower never delays a
 	// validator.
@@ -38,9 +39,9 @@ func checkRestarts(ctx context.Context, s *step.Session, workloads *workload.Nod
 				restartcheck.Restart{Ordinal: ordinal, Revision: nodeState.TemplateRevision, RollbackRevision: nodeState.PodRevision, SkippedChecks: skip})
 		}
 	}
-	refusals := func(restarts []restartcheck.Restart) []restartcheck.Result {
-		return slices.DeleteFunc(s.RestartChecker(workloads).Report(ctx, restarts), func(r restartcheck.Result) bool {
-			return r.Verdict != restartcheck.Refused
+	refusals := func(restarts []restartcheck.Restart) []diag.Finding {
+		return slices.DeleteFunc(s.RestartChecker(workloads).Report(ctx, restarts), func(r diag.Finding) bool {
+			return r.Severity != diag.Failed
 		})
 	}
 	return drift.RestartFailures{IfPodLost: refusals(afterEviction), IfRolled: refusals(inRollingRestart)}

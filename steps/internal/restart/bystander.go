@@ -8,6 +8,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
@@ -90,7 +91,7 @@ func (r *Runner) isTemplateSuspectedOfHalt(ctx context.Context, batch roster.Ord
 		return false, err
 	}
 	diagnosis, err := r.session.DiagnoseHalt(ctx)
-	causedBy := func(cause census.Cause) bool { return err == nil && diagnosis.Cause == cause }
+	causedBy := func(cause diag.Reason) bool { return err == nil && diagnosis.Reason == cause }
 	if causedBy(census.CauseMissedUpgrade) || isSingleNode && !causedBy(census.CauseUnknown) {
 		return false, nil
 	}

@@ -45,7 +45,7 @@ func (m *haltMonitor) update(ctx context.Context, runner *Runner, halted, busy b
 	if time.Since(m.diagnosedAt) > diagnosisInterval {
 		previouslyStuck := m.suspectedStuckPods()
 		m.diagnosis, m.diagnosedAt = nil, time.Now()
-		if diagnosis, err := runner.session.DiagnoseHalt(ctx); err == nil && diagnosis.Cause != census.CauseUnknown {
+		if diagnosis, err := runner.session.DiagnoseHalt(ctx); err == nil && diagnosis.Reason != census.CauseUnknown {
 			m.diagnosis = diagnosis
 		}
 		m.confirmedStuckPods = slices.DeleteFunc(previouslyStuck, func(pod types.UID) bool { return !slices.Contains(m.suspectedStuckPods(), pod) })

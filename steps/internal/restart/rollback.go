@@ -15,6 +15,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/configcopy"
 	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
@@ -41,9 +42,9 @@ func (r *Runner) rollbackObstacle(ctx context.Context, nodeStates *workload.Node
 		return "only " + nodeState.Controller + " can restore the pod template"
 	}
 	// An error of the check is ignored, because the rollback is still the validator's best chance.
-	result, _ := r.session.RestartChecker(nodeStates).Check(ctx, restartcheck.ReferencesCheck,
+	result, _ := r.session.RestartChecker(nodeStates).Check(ctx, diag.References,
 		restartcheck.Restart{Ordinal: ordinal, Revision: record.FromRevision})
-	if result.Verdict != restartcheck.Refused {
+	if result.Severity != diag.Failed {
 		return ""
 	}
 	return result.Message

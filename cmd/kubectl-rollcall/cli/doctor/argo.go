@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/crds"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
@@ -26,12 +27,12 @@ func argoResource(name string) schema.GroupVersionResource {
 
 // checkArgo checks the WorkflowTemplates and the Argo controller. It also records in templatesByImage which image each template runs.
 func (e *examination) checkArgo(ctx context.Context, templatesByImage imageUsers) {
-	const check, asJobs = "workflow templates", "so operations run as Jobs (docs/guides/run-operations.md)"
+	const check, asJobs = diag.WorkflowTemplates, "so operations run as Jobs (docs/guides/run-operations.md)"
 	ns := e.session.Clients.Namespace
 	// Check for the resource and not only for the API group, because Argo CD serves the same group.
 	served, err := e.session.Clients.Kube.Discovery().ServerResourcesForGroupVersion(wfv1.SchemeGroupVersion.String())
 	if apierrors.IsNotFound(err) || (err == nil && !crds.Serves(served, "workflowtemplates")) {
-		e.report("Argo", Absent, "Argo Workflows is not installed, "+asJobs)
+		e.report(diag.Argo, diag.Absent, "Argo Workflows is not installed, "+asJobs)
 		return
 	}
 	var problems []string
@@ -48,7 +49,7 @@ func (e *examination) checkArgo(ctx context.Context, templatesByImage imageUsers
 			problems = append(problems, fmt.Sprintf("WorkflowTemplate %s: %v", name, err))
 			continue
 		case err != nil:
-			e.report(check, Unknown, "cannot read WorkflowTemplate %s: %v", name, err)
+			e.report(check, diag.Unknown, "cannot read WorkflowTemplate %s: %v", name, err)
 			return
 		}
 		e.usesArgo = true
@@ -69,7 +70,7 @@ func (e *examination) checkArgo(ctx context.Context, templatesByImage imageUsers
 		}
 	}
 	if !e.usesArgo {
-		e.report("Argo", Absent, "the namespace has no WorkflowTemplates of Rollcall, "+asJobs)
+		e.report(diag.Argo, diag.Absent, "the namespace has no WorkflowTemplates of Rollcall, "+asJobs)
 		return
 	}
 	e.reportProblems(check, fmt.Sprintf("all %d exist", len(operation.AllWithTemplates())), e.reinstallAdvice(ctx), problems)
@@ -80,7 +81,7 @@ func (e *examination) checkArgoController(ctx context.Context) {
 	workflows, err := e.session.Clients.Dynamic.Resource(argoResource("workflows")).Namespace(e.session.Clients.Namespace).
 		List(ctx, metav1.ListOptions{})
 	if err != nil {
-		e.report("Argo", Unknown, "cannot list workflows: %v", err)
+		e.report(diag.Argo, diag.Unknown, "cannot list workflows: %v", err)
 		return
 	}
 	var problems []string
@@ -91,7 +92,7 @@ func (e *examination) checkArgoController(ctx context.Context) {
 				workflow.GetName(), workflow.GetCreationTimestamp().UTC().Format(time.RFC3339)))
 		}
 	}
-	e.reportProblems("Argo", "no workflow is waiting for a controller",
+	e.reportProblems(diag.Argo, "no workflow is waiting for a controller",
 		remedy.New("check that the controller is running and watches this namespace: %s",
 			remedy.Kubectl("get deployment workflow-controller").InNamespace("argo")), problems)
 }

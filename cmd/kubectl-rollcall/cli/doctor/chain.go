@@ -16,6 +16,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/census/verdict"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -43,13 +44,13 @@ func (e *examination) checkChainNodes(ctx context.Context) {
 	collector, err := live.Taker(ctx, e.session, n)
 	switch {
 	case errors.Is(err, live.ErrInsideOnly):
-		e.reportWithFix(consensusCheck, Unknown, e.pluginCommand(remedy.Verify()), "%v", err)
+		e.reportWithFix(diag.Consensus, diag.Unknown, e.pluginCommand(remedy.Verify()), "%v", err)
 		return
 	case apierrors.IsForbidden(err):
-		e.report(nodesCheck, Unknown, "%v", err)
+		e.report(diag.NodeRPC, diag.Unknown, "%v", err)
 		return
 	case err != nil:
-		e.reportWithFix(nodesCheck, Failed, e.chainNodeAdvice(e.layout.FirstOrdinal()), "%s", step.ErrorAdvice(err))
+		e.reportWithFix(diag.NodeRPC, diag.Failed, e.chainNodeAdvice(e.layout.FirstOrdinal()), "%s", step.ErrorAdvice(err))
 		e.checkChainHalt(ctx, nil, err)
 		return
 	}
@@ -67,7 +68,7 @@ func (e *examination) checkChainNodes(ctx context.Context) {
 		switch isSynced, reason := observed.IsSynced(&node); {
 		case !slices.Contains(e.desiredOrdinals(), e.layout.ValidatorOf(node.Ordinal)), node.HasMovedKey():
 		case observed.IsPodUnknown(node):
-			e.report(nodesCheck, Unknown, "not checked for %s: %s", e.layout.Name(node.Ordinal), observed.NodeStates.ByOrdinal[node.Ordinal].NoPodReason)
+			e.report(diag.NodeRPC, diag.Unknown, "not checked for %s: %s", e.layout.Name(node.Ordinal), observed.NodeStates.ByOrdinal[node.Ordinal].NoPodReason)
 		case isSynced:
 			syncedCount++
 		case node.NodeErr != nil:
@@ -80,11 +81,11 @@ func (e *examination) checkChainNodes(ctx context.Context) {
 			fix = e.chainNodeAdvice(node.Ordinal)
 		}
 	}
-	e.reportProblems(nodesCheck, fmt.Sprintf("%d nodes respond, at height %d", syncedCount, observed.Height), fix, problems)
+	e.reportProblems(diag.NodeRPC, fmt.Sprintf("%d nodes respond, at height %d", syncedCount, observed.Height), fix, problems)
 	e.checkFollowers(observed)
 	e.checkWitnesses(observed)
 	e.checks = append(e.checks, Consensus(e.network, observed, e.desiredOrdinals()))
-	e.checkReadyPodDisks(ctx, observed)
+	e.snapshot.Census = observed
 	e.checkChainHalt(ctx, observed, nil)
 	collector.ReadZones(ctx, observed)
 	e.checkFailureDomains(observed.Placement())
@@ -96,7 +97,7 @@ func (e *examination) checkEachChainNode(ctx context.Context, collector *census.
 	var problems []string
 	for _, ordinal := range slices.Sorted(maps.Keys(errs)) {
 		if apierrors.IsForbidden(errs[ordinal]) {
-			e.report(nodesCheck, Unknown, "you do not have permission to use pods/proxy")
+			e.report(diag.NodeRPC, diag.Unknown, "you do not have permission to use pods/proxy")
 			return
 		}
 		problems = append(problems, e.describeNodeError(collector, ordinal, errs[ordinal]))
@@ -109,15 +110,15 @@ func (e *examination) checkEachChainNode(ctx context.Context, collector *census.
 	if len(nodes) == 0 && errors.As(censusErr, new(*chain.WrongChainError)) {
 		fix = forgetChainAdvice
 	}
-	e.reportProblems(nodesCheck, fmt.Sprintf("%d nodes respond", len(nodes)), fix, problems)
+	e.reportProblems(diag.NodeRPC, fmt.Sprintf("%d nodes respond", len(nodes)), fix, problems)
 	switch {
 	case len(nodes) == 0:
 	case errors.Is(censusErr, census.ErrReset):
-		e.reportWithFix(consensusCheck, Failed, forgetChainAdvice, "%s", fault.Describe(censusErr).Summary)
+		e.reportWithFix(diag.Consensus, diag.Failed, forgetChainAdvice, "%s", fault.Describe(censusErr).Summary)
 	case errors.Is(censusErr, census.ErrNoConsensusData):
-		e.reportWithFix(consensusCheck, Failed, fix, "%s", step.ErrorAdvice(censusErr))
+		e.reportWithFix(diag.Consensus, diag.Failed, fix, "%s", step.ErrorAdvice(censusErr))
 	default:
-		e.report(consensusCheck, Unknown, "%s", step.ErrorAdvice(censusErr))
+		e.report(diag.Consensus, diag.Unknown, "%s", step.ErrorAdvice(censusErr))
 	}
 }
 
@@ -131,17 +132,17 @@ func (e *examination) describeNodeError(collector *census.Collector, ordinal int
 
 // Consensus returns the check of whether the chain produces blocks and the desired validators sign. observed is the current state of the
 // pods and the chain, and desired has the ordinals of the desired validators.
-func Consensus(n *v1alpha1.ValidatorNetwork, observed *census.Census, desired []int) Check {
+func Consensus(n *v1alpha1.ValidatorNetwork, observed *census.Census, desired []int) diag.Finding {
 	const maxFixes = 3
 	e := &examination{network: n}
 	chainFinding, nodeFindings := network.EvaluateHealth(n, observed, verdict.Options{}).Chain, observed.Findings(n)
 	var problems []string
 	var fixes []remedy.Advice
-	if chainFinding.State == census.Down {
+	if chainFinding.Severity == diag.Failed {
 		problems = append(problems, chainFinding.Message)
 	}
 	for _, ordinal := range desired {
-		if finding := nodeFindings[ordinal]; finding.NeedsAttention() {
+		if finding := nodeFindings[ordinal]; census.NeedsAttention(finding) {
 			problems = append(problems, observed.NodeStates.Layout.Name(ordinal)+" is not signing: "+finding.Message)
 			if !finding.Command.HasSameTypeAndName(remedy.Doctor()) {
 				fixes = append(fixes, e.adviceForFinding(finding))
@@ -150,6 +151,6 @@ func Consensus(n *v1alpha1.ValidatorNetwork, observed *census.Census, desired []
 	}
 	// checkChainHalt gives the advice for a halted chain, so this check has only the advice for individual validators.
 	fix := cmp.Or(remedy.Join("; ", fixes[:min(len(fixes), maxFixes)]...), e.pluginCommand(remedy.Status()))
-	e.reportProblems(consensusCheck, chainFinding.Message, fix, problems)
+	e.reportProblems(diag.Consensus, chainFinding.Message, fix, problems)
 	return e.checks[0]
 }

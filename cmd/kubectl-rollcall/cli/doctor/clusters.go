@@ -10,6 +10,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/members"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/rbac"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
@@ -26,10 +27,10 @@ func (e *examination) checkClusters(ctx context.Context) {
 	clusters := e.contexts.Inspect(ctx, e.network.Spec.Clusters.Names)
 	var addresses []string
 	for _, cluster := range clusters {
-		check := "cluster " + cluster.Name
+		check := diag.MemberCluster.Of(cluster.Name)
 		// If all validators run in one cluster, the user needs no contexts for the other clusters, so an error is not a failure.
 		if apierrors.IsForbidden(cluster.Err) || cluster.Err != nil && !roster.LayoutOf(e.network).IsMultiCluster() {
-			e.report(check, Unknown, "%s", step.ErrorAdvice(cluster.Err))
+			e.report(check, diag.Unknown, "%s", step.ErrorAdvice(cluster.Err))
 			continue
 		}
 		err := cluster.Err
@@ -51,27 +52,27 @@ func (e *examination) checkClusters(ctx context.Context) {
 // checkMemberAddresses reports on the stored API server addresses, which Rollcall's pods use. The plugin cannot test them, because they may be
 // private to the clusters. It is called only if every member cluster responds to the user.
 func (e *examination) checkMemberAddresses(addresses string) {
-	const check = "member addresses"
+	const check = diag.MemberAddresses
 	ready := meta.FindStatusCondition(e.network.Status.Conditions, v1alpha1.ConditionReady)
 	if ready != nil && ready.Reason == v1alpha1.ReasonClusterUnknown {
-		e.reportWithFix(check, Unknown,
+		e.reportWithFix(check, diag.Unknown,
 			remedy.New("if that continues, check the firewalls, or add --server URL to: %s", e.pluginCommand(remedy.AddCluster("NAME"))),
 			"every member responds to you, but a pod reported: %s; pods use %s", ready.Message, addresses)
 		return
 	}
-	e.report(check, Unknown, "not tested from a pod: %s", addresses)
+	e.report(check, diag.Unknown, "not tested from a pod: %s", addresses)
 }
 
 // checkMemberPermissions checks that the stored credentials have all required permissions in a member cluster.
-func (e *examination) checkMemberPermissions(ctx context.Context, check string, cluster *members.Member, clusters []*members.Member) {
+func (e *examination) checkMemberPermissions(ctx context.Context, check diag.Check, cluster *members.Member, clusters []*members.Member) {
 	const okMessage = "responds, has the CRDs, and accepts the stored credentials"
 	if !e.layout.IsMultiCluster() {
-		e.report(check, OK, okMessage)
+		e.report(check, diag.OK, okMessage)
 		return
 	}
 	grant, err := rbac.CrossClusterGrant(e.network.Namespace)
 	if err != nil {
-		e.report(check, Unknown, "%v", err)
+		e.report(check, diag.Unknown, "%v", err)
 		return
 	}
 	fromMemberRole := expandRules(grant.Role.Rules)
@@ -79,16 +80,16 @@ func (e *examination) checkMemberPermissions(ctx context.Context, check string, 
 	denied, err := e.deniedPermissionsWithConfig(ctx, cluster.AsRuns(clusters), "", needed)
 	switch {
 	case err != nil:
-		e.report(check, Unknown, "cannot review the permissions of the stored credentials: %v", err)
+		e.report(check, diag.Unknown, "cannot review the permissions of the stored credentials: %v", err)
 	case len(denied) == 0:
-		e.report(check, OK, okMessage+", which have all %d permissions", len(needed))
+		e.report(check, diag.OK, okMessage+", which have all %d permissions", len(needed))
 	default:
 		fix := e.pluginCommand(remedy.ApplyRBAC())
 		// "clusters add" applies the Role of the member's ServiceAccount, and "rbac --apply" grants the remaining permissions.
 		if slices.Contains(fromMemberRole, denied[0]) {
 			fix = remedy.New("%s && %s", e.pluginCommand(remedy.AddCluster(cluster.Name)), fix)
 		}
-		e.reportWithFix(check, Failed, fix, "the stored credentials lack permission to %s", describePermissions(denied))
+		e.reportWithFix(check, diag.Failed, fix, "the stored credentials lack permission to %s", describePermissions(denied))
 	}
 }
 
@@ -104,26 +105,16 @@ func (e *examination) isClusterUnreadable(ordinal int) bool {
 
 // readableValidators returns the ordinals of the desired validators whose clusters could be read. For each remaining validator, it reports the
 // named check as Unknown.
-func (e *examination) readableValidators(check string) []int {
+func (e *examination) readableValidators(check diag.Check) []int {
 	desired := roster.Ordinals(e.desiredOrdinals())
 	readable := slices.DeleteFunc(slices.Clone(desired), e.isClusterUnreadable)
 	for _, ordinal := range desired.Without(readable) {
-		e.report(check, Unknown, "not checked for %s: %s", e.layout.Name(ordinal), e.workloads.ByOrdinal[ordinal].NoPodReason)
+		e.report(check, diag.Unknown, "not checked for %s: %s", e.layout.Name(ordinal), e.workloads.ByOrdinal[ordinal].NoPodReason)
 	}
 	return readable
 }
 
-// inCluster adds a member cluster's --context to the kubectl commands in fix.
-func inCluster(cluster string, fix remedy.Advice) remedy.Advice {
-	return fix.MapCommands(func(c remedy.Command) remedy.Advice {
-		if c.Type == remedy.TypeKubectl || c.Type == remedy.TypeEdit {
-			c = c.InCluster(cluster)
-		}
-		return c.Advice()
-	})
-}
-
 // kubectlCommandFor returns a kubectl command for the cluster of a chain node.
 func (e *examination) kubectlCommandFor(ordinal int, format string, args ...any) remedy.Advice {
-	return inCluster(e.layout.Cluster(ordinal), e.kubectlCommand(format, args...))
+	return e.kubectlCommand(format, args...).InCluster(e.layout.Cluster(ordinal))
 }

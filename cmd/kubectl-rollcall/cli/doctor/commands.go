@@ -1,13 +1,14 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/remedy/edit"
 	"github.com/rollcall-dev/rollcall/internal/version"
@@ -27,14 +28,17 @@ func (e *examination) pluginCommand(c remedy.Command) remedy.Advice {
 }
 
 // adviceForFinding returns the advice for a problem of a chain node or the chain, with commands for the examined network.
-func (e *examination) adviceForFinding(f census.Finding) remedy.Advice {
+func (e *examination) adviceForFinding(f diag.Finding) remedy.Advice {
 	return f.FullAdvice().MapCommands(e.qualifyCommand)
 }
 
 // qualifyCommand adds the examined namespace to a kubectl command, and the examined network to a "kubectl rollcall" command.
 func (e *examination) qualifyCommand(c remedy.Command) remedy.Advice {
+	if c.External {
+		return c.Advice()
+	}
 	if c.Type == remedy.TypeKubectl || c.Type == remedy.TypeEdit {
-		return c.InNamespace(e.network.Namespace).Advice()
+		return c.InNamespace(cmp.Or(c.Namespace, e.network.Namespace)).Advice()
 	}
 	return e.pluginCommand(c)
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/crds"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
@@ -17,18 +18,18 @@ var minKubernetes = version.MustParseGeneric("1.30.0")
 
 // checkCRDs checks the cluster's version and the CRDs, and reports whether both CRDs exist.
 func (e *examination) checkCRDs(ctx context.Context) bool {
-	const check = "CRDs"
+	const check = diag.CRDs
 	fix := remedy.ForceCRDs().Advice()
 	client := e.session.Clients.Kube.Discovery()
 	if server, err := client.ServerVersion(); err == nil {
 		if running, err := version.ParseGeneric(server.GitVersion); err == nil && running.LessThan(minKubernetes) {
-			e.report("Kubernetes", Unknown, "the cluster runs %s; Rollcall is tested with %d.%d and later",
+			e.report(diag.Kubernetes, diag.Unknown, "the cluster runs %s; Rollcall is tested with %d.%d and later",
 				server.GitVersion, minKubernetes.Major(), minKubernetes.Minor())
 		}
 	}
 	missing, err := crds.Missing(e.session.Clients)
 	if err != nil {
-		e.reportWithFix(check, Failed, remedy.New("check the cluster and your kubeconfig: %s", remedy.Kubectl("cluster-info")),
+		e.reportWithFix(check, diag.Failed, remedy.New("check the cluster and your kubeconfig: %s", remedy.Kubectl("cluster-info")),
 			"the API server does not respond: %v", err)
 		return false
 	}
@@ -41,11 +42,11 @@ func (e *examination) checkCRDs(ctx context.Context) bool {
 	}
 	switch unknownFields, err := crds.UnknownFields(ctx, e.session.Clients); {
 	case err != nil:
-		e.report(check, Unknown, "%s is served, but its schema cannot be read: %v", v1alpha1.GroupVersion, err)
+		e.report(check, diag.Unknown, "%s is served, but its schema cannot be read: %v", v1alpha1.GroupVersion, err)
 	case len(unknownFields) > 0:
-		e.reportWithFix(check, Failed, fix, "the CRDs are older than this plugin, and lack %s", fault.Truncate(strings.Join(unknownFields, ", "), 300))
+		e.reportWithFix(check, diag.Failed, fix, "the CRDs are older than this plugin, and lack %s", fault.Truncate(strings.Join(unknownFields, ", "), 300))
 	default:
-		e.report(check, OK, "%s is served with all fields of this version", v1alpha1.GroupVersion)
+		e.report(check, diag.OK, "%s is served with all fields of this version", v1alpha1.GroupVersion)
 	}
 	return true
 }

@@ -8,7 +8,8 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/members"
-	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
+	"github.com/rollcall-dev/rollcall/internal/checkup"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
@@ -17,47 +18,32 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step/termination"
 )
 
-// Result is the result of a check.
-type Result string
-
-// The results of a check. Only Failed makes the command fail.
-const (
-	OK      Result = "ok"      // no problem was found
-	Failed  Result = "WRONG"   // a problem that the user must fix
-	Warning Result = "warning" // may hinder a later operation
-	Unknown Result = "unknown" // the check could not be made, usually for lack of permission
-	Absent  Result = "none"    // an optional component is missing
-	Differs Result = "differs" // worth knowing, but needs no fix
-)
-
-// Check is the outcome of one check, as doctor prints it.
-type Check struct {
-	Name    string `json:"name"`
-	Result  Result `json:"result"`
-	Message string `json:"message"`
-	Fix     string `json:"fix,omitempty"` // the advice that tells the user what to do
-	// Cause is the name of the failed check that probably explains this failure.
-	Cause string `json:"cause,omitempty"`
+// Row is a finding as doctor prints it.
+type Row struct {
+	Name    diag.Check    `json:"name"`
+	Result  diag.Severity `json:"result"`
+	Message string        `json:"message"`
+	Fix     string        `json:"fix,omitempty"`
+	Cause   diag.Check    `json:"cause,omitempty"`
 	// Remedies are the commands in Message and Fix, in structured form; nil if there are none.
 	Remedies []remedy.Remedy `json:"remedies,omitempty"`
-
-	message, fix remedy.Advice // the sources from which Message and Fix are rendered
 }
 
-// For returns the check with the user's connection flags, such as --context, added to the commands that it suggests.
-func (c Check) For(caller remedy.Caller) Check {
-	c.Message, c.Fix = caller.Render(c.message), caller.Render(c.fix)
-	c.Remedies = caller.Remedies(c.Name, remedy.Join("; ", c.message, c.fix))
-	return c
+// Render returns the row of a finding, with the user's connection flags in its commands.
+func Render(f diag.Finding, caller remedy.Caller) Row {
+	return Row{
+		Name: f.Check, Result: f.Severity, Message: caller.Render(f.Text()), Fix: caller.Render(f.FullAdvice()), Cause: f.CausedBy,
+		Remedies: caller.Remedies(string(f.Check), remedy.Join("; ", f.Text(), f.FullAdvice())),
+	}
 }
 
 // Run performs all checks. networkName may be empty if the namespace has only one network. account is the ServiceAccount of Rollcall's
 // Workflows and Jobs.
-func Run(ctx context.Context, s *step.Session, contexts members.Contexts, networkName, account string) []Check {
+func Run(ctx context.Context, s *step.Session, contexts members.Contexts, networkName, account string) []diag.Finding {
 	s.TolerateUnreadableClusters = true // continue if some of the network's clusters cannot be read
 	e := &examination{session: s, contexts: contexts, serviceAccount: account}
 	e.run(ctx, networkName)
-	return rankByCause(e.checks)
+	return diag.Rank(e.checks)
 }
 
 // examination is one execution of doctor. It holds the state that the checks share, and their results.
@@ -74,38 +60,44 @@ type examination struct {
 	keyLocations  map[string]string // the location of each consensus key, by its address
 	usesArgo      bool              // the namespace has WorkflowTemplates of Rollcall
 	plannedPods   []plannedPod      // the pods that the templates would create
-	staleSettings []restartcheck.StaleSetting
-	checks        []Check
+	snapshot      checkup.Snapshot  // set with workloads
+	checks        []diag.Finding
 	// awaitsGenesis is true until the genesis Job of a new network has generated the keys.
 	awaitsGenesis bool
 }
 
 // reportWithFix records the result of a check, with advice for the user. The advice is dropped if the result is OK.
-func (e *examination) reportWithFix(check string, result Result, fix remedy.Advice, format string, args ...any) {
-	if result == OK {
+func (e *examination) reportWithFix(check diag.Check, result diag.Severity, fix remedy.Advice, format string, args ...any) {
+	if result == diag.OK {
 		fix = remedy.None
 	}
-	c := Check{Name: check, Result: result, message: remedy.New(format, args...), fix: fix}
-	e.checks = append(e.checks, c.For(remedy.Caller{Via: remedy.ViaPlugin}))
+	e.checks = append(e.checks, diag.New(check, result, format, args...).WithAdvice(fix))
+}
+
+// add records findings of another package, and names the examined network in their commands.
+func (e *examination) add(findings ...diag.Finding) {
+	for _, f := range findings {
+		e.checks = append(e.checks, f.WithAdvice(e.adviceForFinding(f)))
+	}
 }
 
 // report records the result of a check that has no advice.
-func (e *examination) report(check string, result Result, format string, args ...any) {
+func (e *examination) report(check diag.Check, result diag.Severity, format string, args ...any) {
 	e.reportWithFix(check, result, remedy.None, format, args...)
 }
 
 // reportProblems records one result for a list of problems: OK with okMessage if the list is empty, and otherwise Failed.
-func (e *examination) reportProblems(check, okMessage string, fix remedy.Advice, problems []string) {
+func (e *examination) reportProblems(check diag.Check, okMessage string, fix remedy.Advice, problems []string) {
 	if len(problems) == 0 {
-		e.report(check, OK, "%s", okMessage)
+		e.report(check, diag.OK, "%s", okMessage)
 		return
 	}
-	e.reportWithFix(check, Failed, fix, "%s", strings.Join(problems, "; "))
+	e.reportWithFix(check, diag.Failed, fix, "%s", strings.Join(problems, "; "))
 }
 
 // reportError records a failed check for an error. It uses the error's own advice, and appends fallbackCommand if that advice contains no
 // command.
-func (e *examination) reportError(check string, err error, fallbackCommand remedy.Advice) {
+func (e *examination) reportError(check diag.Check, err error, fallbackCommand remedy.Advice) {
 	described := fault.Describe(err)
 	if described.Cause != "" {
 		described.Summary += ": " + described.Cause
@@ -114,7 +106,7 @@ func (e *examination) reportError(check string, err error, fallbackCommand remed
 	if !fix.HasCommandLine() {
 		fix = remedy.Join(": ", fix, fallbackCommand)
 	}
-	e.reportWithFix(check, Failed, fix, "%s", strings.ReplaceAll(described.Summary, "\n", "; "))
+	e.reportWithFix(check, diag.Failed, fix, "%s", strings.ReplaceAll(described.Summary, "\n", "; "))
 }
 
 func (e *examination) run(ctx context.Context, networkName string) {
@@ -143,6 +135,7 @@ func (e *examination) run(ctx context.Context, networkName string) {
 	e.checkAdmission(ctx)
 	if hasNetwork {
 		e.checkChainNodes(ctx)
+		e.checkContainers(ctx)
 		e.checkReconciler(ctx)
 		e.checkLock(ctx)
 		e.checkConditions()

@@ -5,6 +5,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census/domains"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
@@ -17,7 +18,7 @@ func (e *examination) checkFailureDomains(placement domains.Placement) {
 		return
 	}
 	for _, distribution := range placement.Distributions(e.network.Spec.Safety.Survive) {
-		result, fix := OK, placement.SuggestMoves(distribution.Kind)
+		result, fix := diag.OK, placement.SuggestMoves(distribution.Kind)
 		if distribution.Kind == v1alpha1.DomainZone && distribution.Unlocated.Live > 0 {
 			fix = cmp.Or(fix,
 				"label the Nodes with topology.kubernetes.io/zone; before Kubernetes 1.35, zones also need permission to get Nodes")
@@ -25,15 +26,15 @@ func (e *examination) checkFailureDomains(placement domains.Placement) {
 		switch {
 		case distribution.IfLost == domains.ChainContinues:
 		case distribution.Kind == e.network.Spec.Safety.Survive:
-			result = Failed
+			result = diag.Failed
 		case distribution.IfLost == domains.ChainHalts:
-			result = Differs
+			result = diag.Info
 		default:
-			result = Unknown
+			result = diag.Unknown
 		}
 		if fix != "" {
 			fix += " (" + domainsGuide + ")"
 		}
-		e.reportWithFix("loss of a "+string(distribution.Kind), result, remedy.Text(fix), "%s", distribution.DescribeRisk())
+		e.reportWithFix(diag.DomainLoss.Of(string(distribution.Kind)), result, remedy.Text(fix), "%s", distribution.DescribeRisk())
 	}
 }

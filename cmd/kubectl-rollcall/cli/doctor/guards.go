@@ -9,6 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/admission"
@@ -18,19 +19,14 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-const (
-	guardCheck  = "guard"
-	drainsCheck = "node drains"
-
-	disposableAnnotation = "rollcall.dev/disposable"
-)
+const disposableAnnotation = "rollcall.dev/disposable"
 
 // checkGuards checks that the validators are protected from other tools and from node drains.
 func (e *examination) checkGuards(ctx context.Context) {
 	if e.workloads == nil {
 		return // checkWorkloads has failed
 	}
-	byCluster := e.layout.GroupByCluster(e.readableValidators(guardCheck))
+	byCluster := e.layout.GroupByCluster(e.readableValidators(diag.Guard))
 	for _, cluster := range slices.Sorted(maps.Keys(byCluster)) {
 		e.checkGuard(ctx, cluster, byCluster[cluster])
 		e.checkBudgets(ctx, cluster)
@@ -54,8 +50,8 @@ func (e *examination) checkGuard(ctx context.Context, cluster string, validators
 		needsPods := func(w v1alpha1.WorkloadStatus) bool { return w.Name == name.Path() && w.NeededPods > 0 }
 		switch reason := object.GetAnnotations()[v1alpha1.BreakGlassAnnotation]; {
 		case reason != "":
-			e.reportWithFix(guardCheck, Warning,
-				inCluster(cluster, remedy.New("after the emergency: %s", e.kubectlCommand("annotate %s %s-", name.Path(), v1alpha1.BreakGlassAnnotation))),
+			e.reportWithFix(diag.Guard, diag.Warning,
+				remedy.New("after the emergency: %s", e.kubectlCommand("annotate %s %s-", name.Path(), v1alpha1.BreakGlassAnnotation)).InCluster(cluster),
 				"%s can be deleted, because a user has overridden its guard with the reason %+q",
 				name, fault.Truncate(reason, 80))
 		case e.workloads.ByOrdinal[validator].ExpectsPod && slices.ContainsFunc(e.network.Status.Workloads, needsPods):
@@ -63,22 +59,22 @@ func (e *examination) checkGuard(ctx context.Context, cluster string, validators
 		}
 	}
 	if len(seen) > 0 && len(e.network.Status.Workloads) == 0 {
-		e.reportWithFix(guardCheck, Warning, e.pluginCommand(remedy.Verify()), "the status lists no workload yet, so the guard protects none%s", suffix)
+		e.reportWithFix(diag.Guard, diag.Warning, e.pluginCommand(remedy.Verify()), "the status lists no workload yet, so the guard protects none%s", suffix)
 	}
 	if len(guarded) == 0 {
 		return
 	}
 	switch protects, err := admission.Protects(ctx, clients, guarded[0]); {
 	case protects:
-		e.report(guardCheck, OK, "the API server%s denies changes that would stop a bonded validator", suffix)
+		e.report(diag.Guard, diag.OK, "the API server%s denies changes that would stop a bonded validator", suffix)
 	case apierrors.IsForbidden(err):
-		e.report(guardCheck, Unknown, "not checked%s: the check is a dry run, for which you need permission to delete %s", suffix, guarded[0])
+		e.report(diag.Guard, diag.Unknown, "not checked%s: the check is a dry run, for which you need permission to delete %s", suffix, guarded[0])
 	case err != nil:
-		e.report(guardCheck, Unknown, "not checked%s: %v", suffix, err)
+		e.report(diag.Guard, diag.Unknown, "not checked%s: %v", suffix, err)
 	case e.network.Annotations[disposableAnnotation] == "true" && !admission.IsGuardMissing(ctx, clients):
-		e.report(guardCheck, Differs, "the network is disposable, so its validators%s may be deleted or scaled to 0", suffix)
+		e.report(diag.Guard, diag.Info, "the network is disposable, so its validators%s may be deleted or scaled to 0", suffix)
 	default:
-		e.reportWithFix(guardCheck, Failed, inCluster(cluster, remedy.ForceCRDs().Advice()), "%s%s", admission.MissingGuard, suffix)
+		e.reportWithFix(diag.Guard, diag.Failed, remedy.ForceCRDs().Advice().InCluster(cluster), "%s%s", admission.MissingGuard, suffix)
 	}
 }
 
@@ -93,23 +89,23 @@ func readWorkload(ctx context.Context, clients *kube.Clients, name roster.Worklo
 func (e *examination) checkBudgets(ctx context.Context, cluster string) {
 	suffix := kube.ClusterSuffix(cluster)
 	if e.network.Annotations[v1alpha1.DrainGuardAnnotation] == "off" {
-		e.report(drainsCheck, Differs, "the annotation %s=off disables the drain guard%s", v1alpha1.DrainGuardAnnotation, suffix)
+		e.report(diag.NodeDrains, diag.Info, "the annotation %s=off disables the drain guard%s", v1alpha1.DrainGuardAnnotation, suffix)
 		return
 	}
 	coverage, err := pdb.ReadCoverage(ctx, e.session.Clients.ForCluster(cluster), e.network)
 	if err != nil {
-		e.report(drainsCheck, Unknown, "not checked%s: %s", suffix, step.ErrorLine(err))
+		e.report(diag.NodeDrains, diag.Unknown, "not checked%s: %s", suffix, step.ErrorLine(err))
 		return
 	}
 	gaps, missing := coverage.Gaps(), coverage.MissingBudgets()
 	for _, gap := range gaps {
-		e.reportWithFix(drainsCheck, Failed, inCluster(cluster, gap.Advice), "%s", gap.Message)
+		e.reportWithFix(diag.NodeDrains, diag.Failed, gap.Advice.InCluster(cluster), "%s", gap.Message)
 	}
 	switch {
 	case len(missing) > 0:
-		e.reportWithFix(drainsCheck, Warning, e.kubectlCommand("logs deployment/rollcall-watch"),
+		e.reportWithFix(diag.NodeDrains, diag.Warning, e.kubectlCommand("logs deployment/rollcall-watch"),
 			"reconcile has not created PodDisruptionBudget %s%s yet, so a drain can halt the chain", fault.JoinNames(missing), suffix)
 	case len(gaps) == 0 && len(coverage.Guarded) > 0:
-		e.report(drainsCheck, OK, "PodDisruptionBudget %s%s is guarded", fault.JoinNames(coverage.Guarded), suffix)
+		e.report(diag.NodeDrains, diag.OK, "PodDisruptionBudget %s%s is guarded", fault.JoinNames(coverage.Guarded), suffix)
 	}
 }

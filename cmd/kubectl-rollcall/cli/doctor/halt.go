@@ -5,7 +5,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/live"
 	"github.com/rollcall-dev/rollcall/internal/census"
-	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 )
 
 // checkChainHalt reports the likely cause if the chain is halted, and lists the chain nodes grouped by their state. observed is the current
@@ -15,9 +15,8 @@ func (e *examination) checkChainHalt(ctx context.Context, observed *census.Censu
 	if diagnosis == nil {
 		return
 	}
-	fix := remedy.Join(": ", diagnosis.Remedy, e.pluginCommand(diagnosis.Command))
-	e.reportWithFix(haltCheck, Failed, fix, "%s: %s", diagnosis.Cause, diagnosis.Message)
+	e.reportWithFix(diag.HaltCause, diag.Failed, e.adviceForFinding(diagnosis.Finding), "%s: %s", diagnosis.Reason, diagnosis.Message)
 	for _, group := range diagnosis.Groups {
-		e.report("node group", Differs, "%s", diagnosis.DescribeGroup(group))
+		e.report(diag.NodeGroup, diag.Info, "%s", diagnosis.DescribeGroup(group))
 	}
 }

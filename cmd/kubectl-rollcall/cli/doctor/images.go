@@ -12,6 +12,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/rbac"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
@@ -22,11 +23,11 @@ type pullSecrets map[string][]corev1.LocalObjectReference
 
 // checkImagePulls reports the pods of Rollcall and of the network that cannot pull an image, and the pull secrets that are missing.
 func (e *examination) checkImagePulls(ctx context.Context) {
-	const check = "image pulls"
+	const check = diag.ImagePulls
 	pods, err := e.session.Clients.Kube.CoreV1().Pods(e.session.Clients.Namespace).
 		List(ctx, metav1.ListOptions{FieldSelector: "status.phase=Pending"})
 	if err != nil {
-		e.report(check, Unknown, "cannot list pods: %v", err)
+		e.report(check, diag.Unknown, "cannot list pods: %v", err)
 		return
 	}
 	waiting := slices.DeleteFunc(pods.Items, func(p corev1.Pod) bool { return workload.UnpullableImage(&p) == "" || !e.isRelevantPod(&p) })

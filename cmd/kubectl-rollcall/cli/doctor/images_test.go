@@ -10,6 +10,7 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -57,9 +58,9 @@ func TestTheAdviceForAPodThatWaitsForItsImage(t *testing.T) {
 			x := &examination{session: &step.Session{}, network: &v1alpha1.ValidatorNetwork{ObjectMeta: metav1.ObjectMeta{Name: "net"}}}
 			x.session.Clients = &kube.Clients{Kube: fake.NewClientset(c.objects...)}
 			x.checkImagePulls(t.Context())
-			require.Equal(t, Failed, x.checks[0].Result)
-			require.Regexp(t, c.fix, x.checks[0].Fix)
-			require.NotRegexp(t, c.not, x.checks[0].Fix)
+			require.Equal(t, diag.Failed, x.checks[0].Severity)
+			require.Regexp(t, c.fix, x.checks[0].Advice.String())
+			require.NotRegexp(t, c.not, x.checks[0].Advice.String())
 		})
 	}
 }

@@ -11,7 +11,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
-	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -36,9 +36,9 @@ func (e *examination) loadKeys(ctx context.Context, ordinal int) (keys.Validator
 
 // checkKeys checks that the consensus keys of the desired validators are valid and distinct.
 func (e *examination) checkKeys(ctx context.Context) {
-	const check = "keys"
+	const check = diag.Keys
 	if e.awaitsGenesis {
-		e.report(check, Unknown, "the genesis Job has not generated them yet")
+		e.report(check, diag.Unknown, "the genesis Job has not generated them yet")
 		return
 	}
 	var problems []string
@@ -48,7 +48,7 @@ func (e *examination) checkKeys(ctx context.Context) {
 	for _, ordinal := range e.readableValidators(check) {
 		validatorKeys, err := e.loadKeys(ctx, ordinal)
 		if apierrors.IsForbidden(err) {
-			e.report(check, Unknown, "you do not have permission to read Secret %s; the ServiceAccount's permissions are checked below",
+			e.report(check, diag.Unknown, "you do not have permission to read Secret %s; the ServiceAccount's permissions are checked below",
 				census.SecretName(e.network, ordinal))
 			return
 		}
@@ -91,7 +91,7 @@ func (e *examination) checkStakedKeys(loaded []keys.Validator) {
 		entry.KeyMismatch = census.KeyMismatchOf(e.network, entry, validatorKeys)
 		subject := census.FindingSubject{Network: e.network, Layout: e.layout, Ordinal: validatorKeys.Ordinal, Halted: halted}
 		if finding, found := subject.KeyFinding(entry); found {
-			e.reportWithFix("staked keys", Failed, e.adviceForFinding(finding), "%s: %s", finding.Node, finding.Message)
+			e.reportWithFix(diag.StakedKeys, diag.Failed, e.adviceForFinding(finding), "%s: %s", finding.Subject(), finding.Message)
 		}
 	}
 }
@@ -99,22 +99,22 @@ func (e *examination) checkStakedKeys(loaded []keys.Validator) {
 // checkNextCandidate checks the candidate, which is the validator that the next scale-up or replacement would add. A network need not have a
 // candidate, so the check fails only if the candidate exists and is unusable.
 func (e *examination) checkNextCandidate(ctx context.Context) {
-	const check, consequence = "next candidate", "so scale-up and replace would fail"
+	const check, consequence = diag.NextCandidate, "so scale-up and replace would fail"
 	afterScaleUp, err := e.layout.ValidatorsForCount(e.desiredCount() + 1)
 	if err != nil {
 		fix := e.layout.AppendAddCandidateAdvice(remedy.AdoptSpare("NAME").Advice(), e.layout.NextValidatorToJoin(e.desiredCount()))
-		e.reportWithFix(check, Absent, fix.MapCommands(e.qualifyCommand), "spec.workload.names has no further validator, "+consequence)
+		e.reportWithFix(check, diag.Absent, fix.MapCommands(e.qualifyCommand), "spec.workload.names has no further validator, "+consequence)
 		return
 	}
 	ordinal := afterScaleUp.Without(e.desiredOrdinals())[0]
 	name, secret := e.layout.Name(ordinal), census.SecretName(e.network, ordinal)
 	if e.isClusterUnreadable(ordinal) {
-		e.report(check, Unknown, "not checked for %s: %s", name, e.workloads.ByOrdinal[ordinal].NoPodReason)
+		e.report(check, diag.Unknown, "not checked for %s: %s", name, e.workloads.ByOrdinal[ordinal].NoPodReason)
 		return
 	}
 	validatorKeys, err := e.loadKeys(ctx, ordinal)
 	if apierrors.IsNotFound(err) {
-		e.reportWithFix(check, Absent, e.createKeysCommand(ordinal), "Secret %s of %s does not exist, "+consequence, secret, name)
+		e.reportWithFix(check, diag.Absent, e.createKeysCommand(ordinal), "Secret %s of %s does not exist, "+consequence, secret, name)
 		return
 	}
 	e.nextCandidate = []int{ordinal}
@@ -125,13 +125,13 @@ func (e *examination) checkNextCandidate(ctx context.Context) {
 	}
 	switch {
 	case errors.Is(err, census.ErrNoOperatorKey):
-		e.reportWithFix(check, Absent, e.storeOperatorKeyCommand(ordinal), "the operator key of %s is not in the cluster, "+consequence, name)
+		e.reportWithFix(check, diag.Absent, e.storeOperatorKeyCommand(ordinal), "the operator key of %s is not in the cluster, "+consequence, name)
 	case apierrors.IsForbidden(err):
-		e.report(check, Unknown, "you do not have permission to read Secret %s of %s", secret, name)
+		e.report(check, diag.Unknown, "you do not have permission to read Secret %s of %s", secret, name)
 	case err != nil:
 		e.reportError(check, err, e.kubectlCommandFor(ordinal, "edit secret %s", secret))
 	case duplicateLocation != "":
-		e.reportWithFix(check, Failed, remedy.New("give it a new key: %s", e.kubectlCommandFor(ordinal, "edit secret %s", secret)),
+		e.reportWithFix(check, diag.Failed, remedy.New("give it a new key: %s", e.kubectlCommandFor(ordinal, "edit secret %s", secret)),
 			"%s has the same consensus key as %s, and would double-sign", name, duplicateLocation)
 	default:
 		e.checkCandidateMount(ctx, check, ordinal)
@@ -148,18 +148,18 @@ func (e *examination) createKeysCommand(ordinal int) remedy.Advice {
 }
 
 // checkCandidateMount checks whether the future pod of a candidate with valid keys would mount those keys.
-func (e *examination) checkCandidateMount(ctx context.Context, check string, ordinal int) {
-	var mount restartcheck.Result
+func (e *examination) checkCandidateMount(ctx context.Context, check diag.Check, ordinal int) {
+	var mount diag.Finding
 	var err error
 	if e.workloads != nil {
 		mount, err = e.session.RestartChecker(e.workloads).CheckFirstPodKeyMount(ctx, ordinal)
 	}
 	switch name := e.layout.Name(ordinal); {
 	case err != nil:
-		e.report(check, Unknown, "the keys of %s are valid, but their mount was not checked: %v", name, err)
-	case mount.Verdict == restartcheck.Refused:
-		e.reportWithFix(check, Warning, mount.Advice.MapCommands(e.qualifyCommand), "%s, so scale-up and replace would fail", mount.Text())
+		e.report(check, diag.Unknown, "the keys of %s are valid, but their mount was not checked: %v", name, err)
+	case mount.Severity == diag.Failed:
+		e.reportWithFix(check, diag.Warning, mount.Advice.MapCommands(e.qualifyCommand), "%s, so scale-up and replace would fail", mount.Text())
 	default:
-		e.report(check, OK, "the keys of %s are valid", name)
+		e.report(check, diag.OK, "the keys of %s are valid", name)
 	}
 }

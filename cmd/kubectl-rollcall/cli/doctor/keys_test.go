@@ -7,6 +7,7 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -41,7 +42,7 @@ func TestTheFixForAMissingCandidate(t *testing.T) {
 	} {
 		x := examineFour(c.change)
 		x.checkNextCandidate(t.Context())
-		require.Contains(t, x.checks[0].Fix, c.fix, name)
+		require.Contains(t, x.checks[0].Advice.String(), c.fix, name)
 	}
 }
 
@@ -54,7 +55,7 @@ func TestAValidKeyThatIsNotStakedFails(t *testing.T) {
 	x.checkStakedKeys([]keys.Validator{staked})
 	require.Empty(t, x.checks)
 	x.checkStakedKeys([]keys.Validator{other})
-	require.Equal(t, Failed, x.checks[0].Result)
+	require.Equal(t, diag.Failed, x.checks[0].Severity)
 	require.Contains(t, x.checks[0].Message, "validator-0: its Secret holds consensus key "+keys.Address(other.Consensus))
-	require.Regexp(t, "restore the staked key in the Secret, or finish the change: kubectl rollcall .*rotate validator-0", x.checks[0].Fix)
+	require.Regexp(t, "restore the staked key in the Secret, or finish the change: kubectl rollcall .*rotate validator-0", x.checks[0].Advice.String())
 }

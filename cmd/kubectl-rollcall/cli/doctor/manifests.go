@@ -5,6 +5,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
@@ -25,14 +26,14 @@ func (e *examination) sharedStatefulSet(ctx context.Context) *appsv1.StatefulSet
 
 // checkManifests checks whether applying the user's manifests would overwrite the validator count that Rollcall has set.
 func (e *examination) checkManifests() {
-	const check = "manifests"
+	const check = diag.Manifests
 	desired := network.ResolveDesiredCount(e.network, network.CountInputs{RunningValidators: e.network.Status.Validators})
 	switch {
 	case desired.IgnoredManager != "":
-		e.reportWithFix(check, Failed,
+		e.reportWithFix(check, diag.Failed,
 			remedy.New("remove spec.wanted from the manifest, because Rollcall manages this field; to set the count, run %s",
 				e.pluginCommand(remedy.ScaleN())), "%s applies a ValidatorNetwork with spec.wanted", desired.IgnoredManager)
 	case desired.OverriddenManifest != nil:
-		e.report(check, Differs, "%s", desired.Advice(e.network))
+		e.report(check, diag.Info, "%s", desired.Advice(e.network))
 	}
 }

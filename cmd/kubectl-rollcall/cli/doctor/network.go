@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -12,6 +13,8 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/checkup"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
@@ -21,14 +24,14 @@ import (
 
 // checkNetwork reads the ValidatorNetwork, and reports whether the other checks can use it.
 func (e *examination) checkNetwork(ctx context.Context, networkName string) bool {
-	const check = "network"
+	const check = diag.Network
 	store, err := network.Find(ctx, e.session.Clients, networkName)
 	if err == nil {
 		e.session.UseStore(store)
 		e.network, err = e.session.ReadAcrossClusters(ctx)
 	}
 	if errors.Is(err, network.ErrNoNetwork) {
-		e.reportWithFix(check, Failed, remedy.New("select another namespace with -n, or adopt running validators: %s",
+		e.reportWithFix(check, diag.Failed, remedy.New("select another namespace with -n, or adopt running validators: %s",
 			remedy.Adopt().InNamespace(e.session.Clients.Namespace)),
 			"there is no ValidatorNetwork in namespace %s", e.session.Clients.Namespace)
 		return false
@@ -47,7 +50,7 @@ func (e *examination) checkNetwork(ctx context.Context, networkName string) bool
 	if layout, err := e.session.Workload.Layout(ctx); err == nil { // an error is ignored here, because checkWorkloads reports it
 		e.layout = layout
 	}
-	e.report(check, OK, "%s/%s has %d desired validators on chain %s", e.network.Namespace,
+	e.report(check, diag.OK, "%s/%s has %d desired validators on chain %s", e.network.Namespace,
 		e.network.Name, e.desiredCount(), e.network.Spec.Chain.ChainID)
 	e.checkValidatorCount()
 	return true
@@ -56,7 +59,7 @@ func (e *examination) checkNetwork(ctx context.Context, networkName string) bool
 // checkValidatorCount reports a desired count outside the limits in spec.safety. Such a count makes every operation fail.
 func (e *examination) checkValidatorCount() {
 	if err := network.CheckCount(e.network, e.desiredCount()); err != nil && e.desiredCount() > 0 {
-		e.reportError("validator count", err, e.editNetworkCommand())
+		e.reportError(diag.ValidatorCount, err, e.editNetworkCommand())
 	}
 }
 
@@ -71,13 +74,17 @@ func (e *examination) desiredOrdinals() []int {
 
 // checkWorkloads checks that each desired validator has a ready pod. It also stores the workloads for the later checks.
 func (e *examination) checkWorkloads(ctx context.Context) {
-	const check = podsCheck
+	const check = diag.ValidatorPods
 	listed, err := e.session.Workload.List(ctx)
 	if err != nil {
 		e.reportError(check, err, e.kubectlCommand("get statefulsets,pods"))
 		return
 	}
 	e.workloads, e.layout = listed, listed.Layout // this layout also has the pods that label selectors have matched
+	e.snapshot = checkup.Snapshot{
+		Checker: e.session.RestartChecker(listed), Desired: e.desiredOrdinals(), Explainer: &workload.Explainer{Clients: e.session.Clients},
+	}
+	e.snapshot.EditedSettings = e.snapshot.StaleSettings(ctx)
 	var problems []string
 	if _, err := e.layout.ValidatorsForCount(e.desiredCount()); err != nil {
 		problems = append(problems, err.Error())
@@ -94,9 +101,13 @@ func (e *examination) checkWorkloads(ctx context.Context) {
 		fix = remedy.New("to change the count, run %s", e.pluginCommand(remedy.ScaleN()))
 	}
 	toCheck := roster.Ordinals(e.readableValidators(check)).Without(plan.StoppedAfterHandover(e.network, listed))
-	notCreated := e.checkPodCreation(ctx, check)
-	var findings []census.Finding
-	for _, ordinal := range toCheck.Without(notCreated) {
+	notCreated := checkup.RefusedPods(ctx, e.snapshot)
+	e.add(notCreated...)
+	var findings []diag.Finding
+	for _, ordinal := range toCheck {
+		if slices.ContainsFunc(notCreated, func(f diag.Finding) bool { return f.Subject() == e.layout.PodName(ordinal) }) {
+			continue
+		}
 		finding := census.FindingSubject{Network: e.network, Layout: e.layout, Ordinal: ordinal, Pod: listed.ByOrdinal[ordinal].Pod}.PodFinding(time.Now())
 		if finding.Reason == census.ReasonPodMissing {
 			finding.Message = cmp.Or(listed.ByOrdinal[ordinal].NoPodReason, e.layout.PodName(ordinal)+" does not exist")
@@ -113,14 +124,20 @@ func (e *examination) checkWorkloads(ctx context.Context) {
 	if len(problems) > 0 || len(notCreated) == 0 {
 		e.reportProblems(check, fmt.Sprintf("%d pods of %s are ready", len(toCheck), workloadName), fix, problems)
 	}
-	e.staleSettings = e.session.RestartChecker(listed).StaleSettings(ctx)
-	e.checkContainerFailures(ctx)
+}
+
+// checkContainers explains the containers that fail now, or have exited recently.
+func (e *examination) checkContainers(ctx context.Context) {
+	if e.workloads != nil {
+		failed := checkup.FailedContainers(ctx, e.snapshot)
+		e.add(slices.Concat(failed, checkup.RecentRestarts(ctx, e.snapshot, failed))...)
+	}
 }
 
 // checkLock reports who holds the network's lock, which lets only one operation run at a time. The check fails if the Workflow or Job that
 // holds the lock has ended without releasing it.
 func (e *examination) checkLock(ctx context.Context) {
-	const check = "lock"
+	const check = diag.Lock
 	networkLock, err := e.session.NewReadOnlyLock(e.network)
 	if err != nil {
 		e.reportError(check, err, e.editNetworkCommand())
@@ -129,19 +146,19 @@ func (e *examination) checkLock(ctx context.Context) {
 	state, err := networkLock.InspectHolder(ctx)
 	switch {
 	case err != nil:
-		e.report(check, Unknown, "%v", err)
+		e.report(check, diag.Unknown, "%v", err)
 	case !state.Info.IsHeld:
-		e.report(check, OK, "free (last token %d)", state.Info.Token)
+		e.report(check, diag.OK, "free (last token %d)", state.Info.Token)
 	case state.RunEndReason != "":
-		e.reportWithFix(check, Failed, remedy.New("start a run, which takes over the lock immediately: %s",
+		e.reportWithFix(check, diag.Failed, remedy.New("start a run, which takes over the lock immediately: %s",
 			e.pluginCommand(remedy.Scale(e.desiredCount()))), "%s, but its %s", state.Summary(), state.RunEndReason)
 	default:
-		e.report(check, OK, "%s", state.Summary())
+		e.report(check, diag.OK, "%s", state.Summary())
 	}
 }
 
 func (e *examination) checkConditions() {
-	const check = "conditions"
+	const check = diag.Conditions
 	var problems []remedy.Advice
 	for _, conditionType := range []string{v1alpha1.ConditionStalled, v1alpha1.ConditionDrifted, v1alpha1.ConditionUpgradeUnprepared} {
 		if c := meta.FindStatusCondition(e.network.Status.Conditions, conditionType); c != nil && c.Status == metav1.ConditionTrue {
@@ -149,10 +166,10 @@ func (e *examination) checkConditions() {
 		}
 	}
 	if len(problems) == 0 {
-		e.report(check, OK, "neither stalled nor drifted")
+		e.report(check, diag.OK, "neither stalled nor drifted")
 		return
 	}
-	e.reportWithFix(check, Failed, e.adviceForConditions(problems), "%s", remedy.Join("; ", problems...))
+	e.reportWithFix(check, diag.Failed, e.adviceForConditions(problems), "%s", remedy.Join("; ", problems...))
 }
 
 // adviceForConditions returns the command that the conditions' messages suggest, if they suggest exactly one command. With several commands,

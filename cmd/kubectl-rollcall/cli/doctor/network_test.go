@@ -7,6 +7,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
@@ -19,7 +20,7 @@ func TestTheFixForAConditionIsItsOwnRemedy(t *testing.T) {
 	n.Status.Remedies = []v1alpha1.Remedy{{RemedyAction: v1alpha1.RemedyAction(command)}}
 	x := &examination{network: n}
 	x.checkConditions()
-	require.Equal(t, "kubectl rollcall upgrade IMAGE", x.checks[0].Fix)
+	require.Equal(t, "kubectl rollcall upgrade IMAGE", x.checks[0].Advice.String())
 }
 
 func TestADesiredCountAboveTheLimitFails(t *testing.T) {
@@ -29,6 +30,6 @@ func TestADesiredCountAboveTheLimitFails(t *testing.T) {
 	require.Empty(t, x.checks)
 	x.network.Spec.Safety.MaxValidators = 3
 	x.checkValidatorCount()
-	require.Equal(t, Failed, x.checks[0].Result)
+	require.Equal(t, diag.Failed, x.checks[0].Severity)
 	require.Equal(t, "4 validators are above the limit of 3", x.checks[0].Message)
 }

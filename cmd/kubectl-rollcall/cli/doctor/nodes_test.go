@@ -12,6 +12,8 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/checkup"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -31,7 +33,9 @@ func withSentry(t *testing.T) *examination {
 		require.NoError(t, api.Tracker().Add(set))
 		u.ByOrdinal[o] = workload.NodeState{ExpectsPod: true}
 	}
-	return &examination{session: &step.Session{Now: time.Now, Collector: census.Collector{Clients: &kube.Clients{Kube: api}, Network: n}}, network: n, layout: u.Layout, workloads: u}
+	x := &examination{session: &step.Session{Now: time.Now, Collector: census.Collector{Clients: &kube.Clients{Kube: api}, Network: n}}, network: n, layout: u.Layout, workloads: u}
+	x.snapshot = checkup.Snapshot{Checker: x.session.RestartChecker(u), Desired: x.desiredOrdinals()}
+	return x
 }
 
 func TestAResyncThatItsJobWouldRefuseIsReported(t *testing.T) {
@@ -39,29 +43,29 @@ func TestAResyncThatItsJobWouldRefuseIsReported(t *testing.T) {
 	x := withSentry(t)
 	x.checkResync(t.Context())
 	require.Len(t, x.checks, 1)
-	require.Equal(t, Warning, x.checks[0].Result)
+	require.Equal(t, diag.Warning, x.checks[0].Severity)
 	require.Contains(t, x.checks[0].Message, "a resync of alice, bob, sentry would fail")
-	require.NotEmpty(t, x.checks[0].Fix)
+	require.NotEmpty(t, x.checks[0].Advice.String())
 }
 
 func TestOneCommandPausesAllRollouts(t *testing.T) {
 	t.Parallel()
 	x := withSentry(t)
 	x.checkHazards(t.Context())
-	require.Equal(t, Failed, x.checks[0].Result)
+	require.Equal(t, diag.Failed, x.checks[0].Severity)
 	require.Contains(t, x.checks[0].Message, "StatefulSets alice, bob, sentry")
-	require.Contains(t, x.checks[0].Fix, "adopt --no-followers")
-	require.NotEqual(t, strategyCheck, x.checks[1].Name)
+	require.Contains(t, x.checks[0].Advice.String(), "adopt --no-followers")
+	require.NotEqual(t, diag.UpdateStrategy, x.checks[1].Check)
 }
 
 func TestOnlyAFollowerWithAStakeFailsTheCheck(t *testing.T) {
 	t.Parallel()
-	for want, node := range map[Result]*chain.Node{Warning: nil, Failed: {Address: "AA"}} {
+	for want, node := range map[diag.Severity]*chain.Node{diag.Warning: nil, diag.Failed: {Address: "AA"}} {
 		x := withSentry(t)
 		x.checkFollowers(&census.Census{
 			NodeStates: x.workloads, ConsensusSet: chain.Set{Members: []chain.SetMember{{Address: "AA"}}}, AuxiliaryNodes: []census.Validator{{Ordinal: x.layout.Followers()[0], Node: node}},
 		})
 		require.Len(t, x.checks, 1)
-		require.Equal(t, want, x.checks[0].Result)
+		require.Equal(t, want, x.checks[0].Severity)
 	}
 }

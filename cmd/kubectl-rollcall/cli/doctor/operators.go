@@ -10,6 +10,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/adapters"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
@@ -18,7 +19,7 @@ import (
 // checkOperatorKeys checks the keys that sign the validators' transactions. A validator needs its operator key only when its stake changes, so
 // a missing key does not fail the check, but a wrong key does.
 func (e *examination) checkOperatorKeys(ctx context.Context, validators []keys.Validator) {
-	const check = "operator keys"
+	const check = diag.OperatorKeys
 	if len(validators) == 0 || adapters.OperatorEntry(e.network.Spec) == "" || e.network.Spec.Keys.Offline {
 		return
 	}
@@ -29,7 +30,7 @@ func (e *examination) checkOperatorKeys(ctx context.Context, validators []keys.V
 		case errors.Is(err, census.ErrNoOperatorKey):
 			namesWithoutKey = append(namesWithoutKey, e.layout.Name(validatorKeys.Ordinal))
 		case apierrors.IsForbidden(err):
-			e.report(check, Unknown, "you do not have permission to read Secret %s", e.operatorSecretName(validatorKeys.Ordinal))
+			e.report(check, diag.Unknown, "you do not have permission to read Secret %s", e.operatorSecretName(validatorKeys.Ordinal))
 			return
 		case err != nil:
 			e.reportError(check, err, e.kubectlCommandFor(validatorKeys.Ordinal, "edit secret %s", e.operatorSecretName(validatorKeys.Ordinal)))
@@ -37,11 +38,11 @@ func (e *examination) checkOperatorKeys(ctx context.Context, validators []keys.V
 	}
 	if len(namesWithoutKey) > 0 {
 		first, _ := e.layout.Ordinal(namesWithoutKey[0])
-		e.reportWithFix(check, Absent, remedy.New("when needed, set spec.keys.offline or run: %s", e.storeOperatorKeyCommand(first)),
+		e.reportWithFix(check, diag.Absent, remedy.New("when needed, set spec.keys.offline or run: %s", e.storeOperatorKeyCommand(first)),
 			"not in the cluster for %s, so an unstake or unjail of these validators would fail", fault.JoinNames(namesWithoutKey))
 	}
 	if len(e.checks) == checksBefore {
-		e.report(check, OK, "%d operator keys are valid", len(validators))
+		e.report(check, diag.OK, "%d operator keys are valid", len(validators))
 	}
 }
 

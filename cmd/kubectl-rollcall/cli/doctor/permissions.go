@@ -9,11 +9,10 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/rbac"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
-
-const permissionsCheck = "permissions"
 
 // requiredPermissions are the permissions of one ServiceAccount, grouped by the source that grants them.
 type requiredPermissions struct {
@@ -27,12 +26,12 @@ type requiredPermissions struct {
 func (e *examination) checkPermissions(ctx context.Context) {
 	ns := e.session.Clients.Namespace
 	if e.lacksAccount(ctx, e.serviceAccount) {
-		e.reportWithFix(permissionsCheck, Failed, e.adviceForMissingAccount(ctx), "ServiceAccount %s/%s does not exist", ns, e.serviceAccount)
+		e.reportWithFix(diag.Permissions, diag.Failed, e.adviceForMissingAccount(ctx), "ServiceAccount %s/%s does not exist", ns, e.serviceAccount)
 		return
 	}
 	accounts, err := e.permissionsByAccount(ctx)
 	if err != nil {
-		e.report(permissionsCheck, Unknown, "%v", err)
+		e.report(diag.Permissions, diag.Unknown, "%v", err)
 		return
 	}
 	names := slices.Sorted(maps.Keys(accounts))
@@ -40,7 +39,7 @@ func (e *examination) checkPermissions(ctx context.Context) {
 	reported := map[string]int{} // from a list of denied permissions to the index of the check that reports it
 	for _, account := range names {
 		if account != e.serviceAccount && e.lacksAccount(ctx, account) {
-			e.reportWithFix(permissionsCheck, Failed, e.reinstallAdvice(ctx), "ServiceAccount %s/%s does not exist", ns, account)
+			e.reportWithFix(diag.Permissions, diag.Failed, e.reinstallAdvice(ctx), "ServiceAccount %s/%s does not exist", ns, account)
 			continue
 		}
 		required := accounts[account]
@@ -48,21 +47,20 @@ func (e *examination) checkPermissions(ctx context.Context) {
 		total += len(all)
 		denied, err := e.deniedPermissions(ctx, account, all)
 		if err != nil {
-			e.report(permissionsCheck, Unknown, "cannot review the permissions of ServiceAccount %s: %v", account, err)
+			e.report(diag.Permissions, diag.Unknown, "cannot review the permissions of ServiceAccount %s: %v", account, err)
 			return
 		}
 		deniedText := describePermissions(denied)
 		if i, alreadyReported := reported[deniedText]; alreadyReported {
-			e.checks[i].message = remedy.New("%s; so does %s", e.checks[i].message, account)
-			e.checks[i] = e.checks[i].For(remedy.Caller{Via: remedy.ViaPlugin})
+			e.checks[i].Message += "; so does " + account
 		} else if deniedText != "" {
 			reported[deniedText] = len(e.checks)
-			e.reportWithFix(permissionsCheck, Failed, e.adviceForPermissions(ctx, required, denied),
+			e.reportWithFix(diag.Permissions, diag.Failed, e.adviceForPermissions(ctx, required, denied),
 				"ServiceAccount %s lacks permission to %s", account, deniedText)
 		}
 	}
 	if len(e.checks) == checksBefore {
-		e.report(permissionsCheck, OK, "all %d are granted, to %s", total, strings.Join(names, ", "))
+		e.report(diag.Permissions, diag.OK, "all %d are granted, to %s", total, strings.Join(names, ", "))
 	}
 }
 
@@ -191,10 +189,10 @@ func (e *examination) adviceForMissingAccount(ctx context.Context) remedy.Advice
 // checkUserPermissions checks whether the user can submit operations. It never fails, because a user may only need
 // to inspect networks.
 func (e *examination) checkUserPermissions(ctx context.Context) {
-	const check = "your permissions"
+	const check = diag.UserPermissions
 	manifests, err := rbac.ReadManifest("components/user-roles")
 	if err != nil {
-		e.report(check, Unknown, "%v", err)
+		e.report(check, diag.Unknown, "%v", err)
 		return
 	}
 	var allDenied []permission
@@ -203,7 +201,7 @@ func (e *examination) checkUserPermissions(ctx context.Context) {
 		needed := slices.DeleteFunc(expandRules(manifests.Roles[role]), func(p permission) bool { return p.resource == "workflows" && !e.usesArgo })
 		denied, err := e.deniedPermissions(ctx, "", needed)
 		if err != nil {
-			e.report(check, Unknown, "cannot review them: %v", err)
+			e.report(check, diag.Unknown, "cannot review them: %v", err)
 			return
 		}
 		if len(denied) > 0 {
@@ -212,9 +210,9 @@ func (e *examination) checkUserPermissions(ctx context.Context) {
 		}
 	}
 	if len(allDenied) == 0 {
-		e.report(check, OK, "you can submit every operation")
+		e.report(check, diag.OK, "you can submit every operation")
 		return
 	}
-	e.reportWithFix(check, Differs, remedy.New("as an administrator (docs/reference/rbac.md): %s", remedy.Join(" && ", commands...)),
+	e.reportWithFix(check, diag.Info, remedy.New("as an administrator (docs/reference/rbac.md): %s", remedy.Join(" && ", commands...)),
 		"some commands will fail, because you lack permission to %s", describePermissions(allDenied))
 }

@@ -9,13 +9,14 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // checkReconciler warns if nothing repairs the network's drift, which is any difference between its desired and observed state. Either the
 // watcher (a Deployment) or the reconcile CronJob does that, and it is enough if one of them runs in any of the network's clusters.
 func (e *examination) checkReconciler(ctx context.Context) {
-	const check = "drift repair"
+	const check = diag.DriftRepair
 	cause, fix := "neither the watcher nor the reconcile CronJob is installed for it", remedy.None
 	var listErr error
 	clusters := []string{""}
@@ -53,13 +54,13 @@ func (e *examination) checkReconciler(ctx context.Context) {
 		}
 	}
 	if listErr != nil {
-		e.report(check, Unknown, "cannot find the watcher or the reconcile CronJob: %v", listErr)
+		e.report(check, diag.Unknown, "cannot find the watcher or the reconcile CronJob: %v", listErr)
 		return
 	}
 	if fix.IsEmpty() {
 		fix = e.installDriftRepairAdvice(ctx)
 	}
-	e.reportWithFix(check, Warning, fix, "nothing reconciles network %s, so an edited count has no effect and no interrupted run is finished: %s",
+	e.reportWithFix(check, diag.Warning, fix, "nothing reconciles network %s, so an edited count has no effect and no interrupted run is finished: %s",
 		e.network.Name, cause)
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -53,7 +54,7 @@ func TestANetworkThatNothingReconcilesIsAWarning(t *testing.T) {
 			continue
 		}
 		require.Len(t, x.checks, 1, name)
-		require.Equal(t, Warning, x.checks[0].Result, name)
-		require.Contains(t, x.checks[0].Fix, c.fix, name)
+		require.Equal(t, diag.Warning, x.checks[0].Severity, name)
+		require.Contains(t, x.checks[0].Advice.String(), c.fix, name)
 	}
 }

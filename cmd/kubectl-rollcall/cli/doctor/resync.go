@@ -5,12 +5,11 @@ import (
 	"strings"
 
 	"github.com/rollcall-dev/rollcall/internal/census/capability"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/rbac"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
-
-const resyncCheck = "resync"
 
 // checkResync reports the chain nodes for which a resync (a replacement of their chain data) would be refused, or would need an extra flag or
 // permission.
@@ -18,7 +17,7 @@ func (e *examination) checkResync(ctx context.Context) {
 	if e.workloads == nil {
 		return
 	}
-	var predictions []capability.Prediction // one prediction for each distinct piece of advice
+	var predictions []diag.Finding // one prediction for each distinct piece of advice
 	var namesNeedingJob []string
 	namesByFix, checker := map[remedy.Advice][]string{}, e.session.RestartChecker(e.workloads)
 	for _, ordinal := range e.workloads.ExpectedNodes() {
@@ -26,7 +25,7 @@ func (e *examination) checkResync(ctx context.Context) {
 		if needsJob {
 			namesNeedingJob = append(namesNeedingJob, e.layout.Name(ordinal))
 		}
-		if prediction.Reason == "" {
+		if prediction.Message == "" {
 			continue
 		}
 		if namesByFix[prediction.Advice] == nil {
@@ -35,13 +34,13 @@ func (e *examination) checkResync(ctx context.Context) {
 		namesByFix[prediction.Advice] = append(namesByFix[prediction.Advice], e.layout.Name(ordinal))
 	}
 	for _, prediction := range predictions {
-		switch names := strings.Join(namesByFix[prediction.Advice], ", "); prediction.Support {
-		case capability.Unsupported:
-			e.reportWithFix(resyncCheck, Warning, prediction.Advice, "a resync of %s would fail: %s", names, prediction.Reason)
-		case capability.Supported:
-			e.reportWithFix(resyncCheck, Warning, prediction.Advice, "a resync of %s needs preparation: %s", names, prediction.Reason)
-		case capability.Unknown:
-			e.report(resyncCheck, Unknown, "not checked for %s: %s", names, prediction.Reason)
+		switch names := strings.Join(namesByFix[prediction.Advice], ", "); prediction.Severity {
+		case diag.Failed:
+			e.reportWithFix(diag.Resync, diag.Warning, prediction.Advice, "a resync of %s would fail: %s", names, prediction.Message)
+		case diag.Warning:
+			e.reportWithFix(diag.Resync, diag.Warning, prediction.Advice, "a resync of %s needs preparation: %s", names, prediction.Message)
+		default:
+			e.report(diag.Resync, diag.Unknown, "not checked for %s: %s", names, prediction.Message)
 		}
 	}
 	if len(namesNeedingJob) > 0 {
@@ -59,16 +58,16 @@ func (e *examination) checkResyncJob(ctx context.Context, names []string, hasOth
 	}
 	switch {
 	case err != nil:
-		e.report(resyncCheck, Unknown, "cannot review the permissions of ServiceAccount %s: %v", e.serviceAccount, err)
+		e.report(diag.Resync, diag.Unknown, "cannot review the permissions of ServiceAccount %s: %v", e.serviceAccount, err)
 	case len(denied) == 0 && hasOtherProblem:
 	case len(denied) == 0:
-		e.report(resyncCheck, OK, "ServiceAccount %s may create the Job that replaces chain data", e.serviceAccount)
+		e.report(diag.Resync, diag.OK, "ServiceAccount %s may create the Job that replaces chain data", e.serviceAccount)
 	default:
 		fix := remedy.New("in a checkout of Rollcall's repository, run %s", e.kubectlCommand("apply -f manifests/components/resync-job/rbac.yaml"))
 		if upgrade, _ := e.helmUpgradeCommand(ctx); upgrade != "" {
 			fix = remedy.Text(upgrade + " --set resyncJob.enabled=true")
 		}
-		e.reportWithFix(resyncCheck, Absent, remedy.New("when needed: %s", fix),
+		e.reportWithFix(diag.Resync, diag.Absent, remedy.New("when needed: %s", fix),
 			"a resync of %s would fail: without rollcall-node it needs permission to %s", fault.JoinNames(names), describePermissions(denied))
 	}
 }

@@ -9,13 +9,14 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // checkStorageClass checks that the validators' claims can be provisioned: they name a StorageClass, or the cluster
 // has a default.
 func (e *examination) checkStorageClass(ctx context.Context) {
-	const check = "volumes"
+	const check = diag.StorageClass
 	classes, err := e.clientsOf(0).Kube.StorageV1().StorageClasses().List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return // few users may list StorageClasses, and a pending claim also shows up as a pending pod
@@ -23,13 +24,13 @@ func (e *examination) checkStorageClass(ctx context.Context) {
 	var names []string
 	for _, c := range classes.Items {
 		if c.Annotations["storageclass.kubernetes.io/is-default-class"] == "true" {
-			e.report(check, OK, "StorageClass %s is the default", c.Name)
+			e.report(check, diag.OK, "StorageClass %s is the default", c.Name)
 			return
 		}
 		names = append(names, c.Name)
 	}
 	pendingClaim := "a claim without storageClassName"
-	result := Absent
+	result := diag.Absent
 	if e.network != nil {
 		set := e.sharedStatefulSet(ctx)
 		if set == nil {
@@ -42,11 +43,11 @@ func (e *examination) checkStorageClass(ctx context.Context) {
 			return
 		}
 		if withoutClass < 0 {
-			e.report(check, OK, "the claims of StatefulSet %s specify a StorageClass", set.Name)
+			e.report(check, diag.OK, "the claims of StatefulSet %s specify a StorageClass", set.Name)
 			return
 		}
 		pendingClaim = fmt.Sprintf("the claim %s of StatefulSet %s", set.Spec.VolumeClaimTemplates[withoutClass].Name, set.Name)
-		result = Failed
+		result = diag.Failed
 	}
 	available := "the cluster has no StorageClass"
 	fix := remedy.New("install a storage driver, and check it with %s", remedy.Kubectl("get storageclass"))

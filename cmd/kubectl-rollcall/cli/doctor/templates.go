@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 )
 
@@ -31,13 +32,13 @@ func (u imageUsers) add(object string, containers []corev1.Container) {
 // checkTemplates checks that every operation has the templates from which it is started (a CronJob, and with Argo a WorkflowTemplate), and
 // that all templates use the same image.
 func (e *examination) checkTemplates(ctx context.Context) {
-	const check = "job templates"
+	const check = diag.JobTemplates
 	ns := e.session.Clients.Namespace
 	templatesByImage := imageUsers{}
 	e.checkArgo(ctx, templatesByImage)
 	cronJobs, err := e.session.Clients.Kube.BatchV1().CronJobs(ns).List(ctx, metav1.ListOptions{})
 	if err != nil {
-		e.report(check, Unknown, "cannot list CronJobs: %v", err)
+		e.report(check, diag.Unknown, "cannot list CronJobs: %v", err)
 		return
 	}
 	names := []string{"verify"}
@@ -48,9 +49,9 @@ func (e *examination) checkTemplates(ctx context.Context) {
 		return slices.ContainsFunc(cronJobs.Items, func(cronJob batchv1.CronJob) bool { return cronJob.Name == name })
 	})
 	if len(missing) > 0 {
-		e.reportWithFix(check, Failed, e.reinstallAdvice(ctx), "these CronJobs do not exist: %s", strings.Join(missing, ", "))
+		e.reportWithFix(check, diag.Failed, e.reinstallAdvice(ctx), "these CronJobs do not exist: %s", strings.Join(missing, ", "))
 	} else {
-		e.report(check, OK, "all %d exist", len(names))
+		e.report(check, diag.OK, "all %d exist", len(names))
 	}
 	for _, cronJob := range cronJobs.Items {
 		if cronJob.Labels["app.kubernetes.io/part-of"] == "rollcall" {
@@ -65,11 +66,11 @@ func (e *examination) checkImageVersions(ctx context.Context, templatesByImage i
 	switch images := slices.Sorted(maps.Keys(templatesByImage)); len(images) {
 	case 0: // checkTemplates has reported that the templates are missing
 	case 1:
-		e.report("image", OK, "all templates use %s", images[0])
+		e.report(diag.Image, diag.OK, "all templates use %s", images[0])
 	default:
 		for i, image := range images {
 			images[i] += " in " + strings.Join(slices.Sorted(slices.Values(templatesByImage[image])), ", ")
 		}
-		e.reportWithFix("image", Failed, e.reinstallAdvice(ctx), "versions are mixed: %s", strings.Join(images, "; "))
+		e.reportWithFix(diag.Image, diag.Failed, e.reinstallAdvice(ctx), "versions are mixed: %s", strings.Join(images, "; "))
 	}
 }

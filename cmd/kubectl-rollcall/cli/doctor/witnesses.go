@@ -5,13 +5,12 @@ import (
 	"slices"
 
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
-
-const witnessesCheck = "witnesses"
 
 // checkWitnesses reports on spec.chain.witnesses, the additional RPC nodes from which Rollcall reads the chain. It skips the witnesses that
 // are also followers (the network's own non-validator nodes), because checkFollowers covers those.
@@ -32,9 +31,9 @@ func (e *examination) checkWitnesses(observed *census.Census) {
 	switch {
 	case len(witnesses) == 0:
 	case len(problems) == 0 && len(unqueried) > 0:
-		e.report(witnessesCheck, Unknown, "cannot be queried from here: %s; see the metric rollcall_witness_up", fault.JoinNames(unqueried))
+		e.report(diag.Witnesses, diag.Unknown, "cannot be queried from here: %s; see the metric rollcall_witness_up", fault.JoinNames(unqueried))
 	default:
-		e.reportProblems(witnessesCheck, "the chain is followed by "+plan.CountNoun(len(witnesses), "witness node"),
+		e.reportProblems(diag.Witnesses, "the chain is followed by "+plan.CountNoun(len(witnesses), "witness node"),
 			remedy.New("fix or replace these entries of spec.chain.witnesses: %s",
 				e.editNetworkCommand()), problems)
 	}

@@ -27,7 +27,7 @@ func Diagnose(ctx context.Context, s *step.Session, n *v1alpha1.ValidatorNetwork
 	if err != nil || diagnosis == nil {
 		return nil
 	}
-	if !halted && diagnosis.Cause == census.CauseUnknown {
+	if !halted && diagnosis.Reason == census.CauseUnknown {
 		return nil
 	}
 	return diagnosis

@@ -71,7 +71,7 @@ type collection struct {
 }
 
 // collect returns the files of the archive by name. The files of each additional cluster of the network go into their own directory.
-func collect(ctx context.Context, clients *kube.Clients, clusters []string, checks []doctor.Check) map[string][]byte {
+func collect(ctx context.Context, clients *kube.Clients, clusters []string, checks []doctor.Row) map[string][]byte {
 	collections := map[string]*collection{"": {clients: clients}} // by directory
 	for _, cluster := range clusters {
 		collections["cluster-"+url.QueryEscape(cluster)+"/"] = &collection{clients: clients.ForCluster(cluster)}

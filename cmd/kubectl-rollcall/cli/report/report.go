@@ -45,7 +45,7 @@ func Create(path string) (*File, error) {
 
 // Write collects the state of the namespace and writes the archive. Objects that cannot be read are listed in errors.txt. If the network spans
 // several Kubernetes clusters, otherClusters names the additional clusters, and each of them gets a directory.
-func (f *File) Write(ctx context.Context, clients *kube.Clients, otherClusters []string, checks []doctor.Check) error {
+func (f *File) Write(ctx context.Context, clients *kube.Clients, otherClusters []string, checks []doctor.Row) error {
 	files := collect(ctx, clients, otherClusters, checks)
 	if ctx.Err() != nil {
 		return fault.New(fault.Transient, "the report was interrupted, and no file was written")

@@ -9,8 +9,8 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
-	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -86,7 +86,7 @@ func checkArrivalRestart(ctx context.Context, s *step.Session, workloads *worklo
 	return precondition.CheckAll(ctx, precondition.Subject{
 		Session: s, Ordinal: ordinal, Purpose: precondition.KeyChange, Action: precondition.Replace, NodeStates: workloads, Revision: intended.ToRevision,
 		PlannedTransition: intended,
-		Plan:              &precondition.Plan{Restart: gate.RestartCheckInput(ordinal, intended, restartcheck.SchedulingCheck), RevisionChecked: true},
+		Plan:              &precondition.Plan{Restart: gate.RestartCheckInput(ordinal, intended, diag.Scheduling), RevisionChecked: true},
 	})
 }
 

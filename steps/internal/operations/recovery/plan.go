@@ -12,6 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain/adapters"
+	"github.com/rollcall-dev/rollcall/internal/checkup"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -101,7 +102,7 @@ func checkRecovery(
 	// If a pod template has undeployed changes that the recovery leaves out, bases maps it to the earlier, working
 	// revision that gets the image instead.
 	deploysLatestTemplates := len(bases) == 0
-	if finding, found := hazards.FirstRestartBlocker(deploysLatestTemplates); found {
+	if finding, found := hazard.FirstRestartBlocker(hazards, deploysLatestTemplates); found {
 		// A rolling restart is impossible on a halted chain, so the advice names the recover command instead.
 		advice := finding.Advice.MapCommands(func(command remedy.Command) remedy.Advice {
 			if command.HasSameTypeAndName(remedy.Roll()) {
@@ -124,7 +125,7 @@ func checkRecovery(
 	if image != "" {
 		warnings = append(warnings, plan.CosmovisorWarnings(nodeStates, ordinals)...)
 	}
-	return append(warnings, upgrade.HazardWarnings(hazards)...), err
+	return append(warnings, checkup.PlanWarnings(hazards)...), err
 }
 
 // hasInterruptedRecovery reports whether an earlier attempt of this run, or an earlier run, has begun a recovery and
@@ -164,7 +165,7 @@ func explainHalt(ctx context.Context, session *step.Session, height int64) (*cen
 	declaredHaltHeight := plan.NextHaltHeight(session.Network, height) // from spec.upgrades
 	// height is 0 if no node has responded.
 	atDeclaredHeight := declaredHaltHeight > 0 && (declaredHaltHeight == height || height == 0)
-	if diagnosis.Cause == census.CauseMissedUpgrade || diagnosis.Cause == census.CauseHaltHeight && atDeclaredHeight {
+	if diagnosis.Reason == census.CauseMissedUpgrade || diagnosis.Reason == census.CauseHaltHeight && atDeclaredHeight {
 		return nil, fault.New(fault.Refused, "the chain has halted for an upgrade").
 			Because("%s", diagnosis.Message).WithAdvice("run: %s", remedy.UpgradeTo("IMAGE"))
 	}

@@ -377,7 +377,7 @@ func (r *recovery) awaitSignaturesOrStall(ctx context.Context, batch roster.Ordi
 	}
 	stallErr := fault.New(fault.TimedOut, "the chain did not resume, and nothing was rolled back").Wrap(cause).
 		WithAdvice("find the cause with: %s", remedy.Doctor())
-	if diagnosis, err := r.session.DiagnoseHalt(ctx); err == nil && diagnosis.Cause != census.CauseUnknown {
+	if diagnosis, err := r.session.DiagnoseHalt(ctx); err == nil && diagnosis.Reason != census.CauseUnknown {
 		stallErr = fault.New(fault.TimedOut, "the chain did not resume, and nothing was rolled back").
 			Because("%s", diagnosis.Message).WithAdvice("%s", diagnosis.FullAdvice())
 	}

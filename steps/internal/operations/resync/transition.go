@@ -10,8 +10,8 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
-	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
@@ -150,7 +150,7 @@ func (rs *resyncer) planRevision(ctx context.Context, observed *census.Census, v
 	return planned, precondition.CheckAll(ctx, precondition.Subject{
 		Session: rs.session, Ordinal: validator.Ordinal, Purpose: precondition.Resync, Action: precondition.Replace, NodeStates: observed.NodeStates,
 		Revision: planned.ToRevision, PlannedTransition: planned,
-		Plan: &precondition.Plan{Census: observed, Restart: gate.RestartCheckInput(validator.Ordinal, planned, restartcheck.SchedulingCheck),
+		Plan: &precondition.Plan{Census: observed, Restart: gate.RestartCheckInput(validator.Ordinal, planned, diag.Scheduling),
 			RevisionChecked: true},
 	})
 }

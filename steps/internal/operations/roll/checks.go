@@ -10,6 +10,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
 	"github.com/rollcall-dev/rollcall/internal/chain/adapters"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
@@ -95,7 +96,7 @@ func completePlan(
 		restarts = append(restarts, gate.RestartCheckInput(ordinal, transitions[ordinal]))
 	}
 	rollPlan.Warnings = append(rollPlan.Warnings,
-		s.RestartChecker(observed.NodeStates).Warnings(ctx, restarts, restartcheck.LivenessCheck, restartcheck.DigestsCheck)...)
+		s.RestartChecker(observed.NodeStates).Warnings(ctx, restarts, diag.LivenessProbe, diag.ImageDigests)...)
 	if !rollPlan.RollingRestart.NoRollback && slices.ContainsFunc(slices.Collect(maps.Values(transitions)), network.MightMigrateData) {
 		rollPlan.Warnings = append(rollPlan.Warnings,
 			remedy.Text("the pod template was requested with --no-rollback before, so this roll does not roll it back either"))

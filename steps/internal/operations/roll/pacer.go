@@ -13,6 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
@@ -34,9 +35,9 @@ type pacer struct {
 
 func newPacer(ctx context.Context, session *step.Session, atOnce operation.RestartLimit) *pacer {
 	mayLoseData := func(observed *census.Census, o int) bool {
-		result, err := session.RestartChecker(observed.NodeStates).Check(ctx, restartcheck.DataCheck,
+		result, err := session.RestartChecker(observed.NodeStates).Check(ctx, diag.DataDirectory,
 			restartcheck.Restart{Ordinal: o, Revision: observed.NodeStates.ByOrdinal[o].TemplateRevision})
-		return err != nil || result.Verdict != restartcheck.OK
+		return err != nil || result.Severity != diag.OK
 	}
 	return &pacer{Batcher: plan.Batcher{AtOnce: atOnce, MayLoseData: mayLoseData}, session: session, specEdits: map[int]string{}}
 }

@@ -165,13 +165,13 @@ func (run *upgradeRun) handleFailure(ctx context.Context, cause error) error {
 		nextStep = remedy.New("suspend that tool, or %s; then run: %s", hazard.SelfHealAdvice, remedy.Upgrade())
 	case run.failedDoubleSignCheck:
 		nextStep = remedy.New("set double_sign_check_height to 0 in the nodes' settings, then run: %s", remedy.Upgrade())
-	case run.haltCause.Cause == census.CausePeersFailed:
+	case run.haltCause.Reason == census.CausePeersFailed:
 		nextStep = run.haltCause.FullAdvice()
 	case run.hasHaltedAfterUpgrade():
 		nextStep = cmp.Or(run.missingKeyAdvice(ctx, run.targetNodes),
 			remedy.New("the chain has passed the upgrade and halted later; find the cause with: %s",
 				remedy.Doctor()))
-	case run.haltCause.Cause == census.CauseNoPeers:
+	case run.haltCause.Reason == census.CauseNoPeers:
 		nextStep = cmp.Or(run.missingKeyAdvice(ctx, run.targetNodes),
 			remedy.New("if the validators have sentries, those need the new binary too; %s", nextStep))
 	default:

@@ -9,6 +9,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -73,7 +74,7 @@ func checkRestarts(ctx context.Context, session *step.Session, states *workload.
 	}
 	planner, nodes := rollout.NewPlanner(session.Network, states), roster.WithoutFollowers(states.ExpectedNodes())
 	keepsRunningRevision := slices.ContainsFunc(nodes, func(o int) bool { return planner.BaseForImage(o, image) != "" })
-	if finding, blocks := hazards.FirstRestartBlocker(replacesPods && !keepsRunningRevision); blocks {
+	if finding, blocks := hazard.FirstRestartBlocker(hazards, replacesPods && !keepsRunningRevision); blocks {
 		return fault.New(fault.Refused, "%s", finding.Message).WithAdvice("%s", finding.Advice)
 	}
 	if err := checkSentriesUpgradable(ctx, session, states, image); err != nil || !replacesPods {
@@ -94,32 +95,16 @@ func checkRestarts(ctx context.Context, session *step.Session, states *workload.
 // checkProbesAllowMigration returns an error if the kubelet could kill the validators' nodes during their migration, at each attempt.
 func checkProbesAllowMigration(ctx context.Context, session *step.Session, states *workload.NodeStates, restarts []restartcheck.Restart) error {
 	for _, restart := range restarts {
-		result, err := session.RestartChecker(states).Check(ctx, restartcheck.LivenessCheck, restart)
+		result, err := session.RestartChecker(states).Check(ctx, diag.LivenessProbe, restart)
 		if err != nil {
 			return err
 		}
-		if result.Verdict == restartcheck.Warning {
+		if result.Severity == diag.Warning {
 			return fault.New(fault.Refused, "%s", result.Text()).
 				WithAdvice("%s; if the height is too near for that, %s once the chain has halted", result.Advice, remedy.RunCommandAgain)
 		}
 	}
 	return nil
-}
-
-// HazardWarnings turns a network's hazards (settings that can hinder an upgrade or a recovery) into warnings for a
-// plan.
-func HazardWarnings(report hazard.Report) (warnings []remedy.Advice) {
-	for _, finding := range report.Findings {
-		warnings = append(warnings, remedy.New("%s; %s", finding.Message, finding.Advice))
-	}
-	for _, finding := range report.Unchecked {
-		// Of the skipped checks, only DoubleSignCheck deserves a warning. The others are skipped in every run, because
-		// an operation's ServiceAccount lacks the permissions for them.
-		if finding.Kind == hazard.DoubleSignCheck {
-			warnings = append(warnings, remedy.New("%s; check it with: %s", finding.Message, remedy.Doctor()))
-		}
-	}
-	return warnings
 }
 
 // UnpreparedReason converts an error of CheckFeasible into the reason and the message of the condition

@@ -10,8 +10,9 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
-	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/checkup"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -271,9 +272,9 @@ func planWarnings(
 			warnings = append(warnings, remedy.New("a pending change of the pod template may be deployed: %s", step.ErrorAdvice(err)))
 		}
 		warnings = append(warnings, RevertedTemplateWarnings(states, bases, upgrading.RequestedImage)...)
-		var skip []restartcheck.CheckName
+		var skip []diag.Check
 		if upgrading.SwitchesInPlace { // no pod is deleted
-			skip = []restartcheck.CheckName{restartcheck.DataCheck, restartcheck.WorkloadOwnerCheck, restartcheck.ReferencesCheck, restartcheck.KeyMountCheck}
+			skip = []diag.Check{diag.DataDirectory, diag.WorkloadOwner, diag.References, diag.KeyMount}
 		}
 		warnings = append(warnings, session.RestartChecker(states).Warnings(ctx, RestartsToCheck(session, states, nodes, upgrading.RequestedImage, bases),
 			skip...)...)
@@ -282,7 +283,7 @@ func planWarnings(
 	if err != nil { // before the height, CheckFeasible fails on this error
 		return append(warnings, remedy.New("the workloads were not checked for hazards: %s", step.ErrorAdvice(err)))
 	}
-	return append(warnings, HazardWarnings(hazards)...)
+	return append(warnings, checkup.PlanWarnings(hazards)...)
 }
 
 // lockTTLSeconds returns a TTL for the network's lock that expires before any validator would be jailed, or 0 if no

@@ -11,6 +11,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
@@ -56,15 +57,15 @@ func (w *actionWaiter) pollWhileHalted(
 		w.diagnosis = waiting + ": " + diagnosis.Message
 		return step.Waiting(w.diagnosis)
 	}
-	w.failedDoubleSignCheck = w.failedDoubleSignCheck || diagnosis.Cause == census.CauseDoubleSignCheck
+	w.failedDoubleSignCheck = w.failedDoubleSignCheck || diagnosis.Reason == census.CauseDoubleSignCheck
 	return step.Failed(fault.New(fault.TimedOut, "the chain did not resume: %s", fault.JoinClauses(append([]string{diagnosis.Message}, podErrors...))))
 }
 
 // mayResumeWithoutAction reports whether a halt might end without any action in this network, because validators that
 // other companies run may still be upgrading.
 func mayResumeWithoutAction(diagnosis *census.Diagnosis) bool {
-	return diagnosis.MightResolveItself || slices.Contains([]census.Cause{census.CauseUnknown, census.CauseTooLittlePower, census.CauseStarting},
-		diagnosis.Cause)
+	return diagnosis.MightResolveItself || slices.Contains([]diag.Reason{census.CauseUnknown, census.CauseTooLittlePower, census.CauseStarting},
+		diagnosis.Reason)
 }
 
 // failedPeersAdvice returns advice if validators cannot reach a chain that has resumed, because their peers have

@@ -9,6 +9,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
@@ -106,9 +107,9 @@ func (run *upgradeRun) warnOfObstacles(ctx context.Context, observed *Observatio
 
 // checkScheduling returns a fault.Refused if no Kubernetes node would accept a validator's next pod.
 func checkScheduling(ctx context.Context, session *step.Session, states *workload.NodeStates, ordinal int) error {
-	result, err := session.RestartChecker(states).Check(ctx, restartcheck.SchedulingCheck,
+	result, err := session.RestartChecker(states).Check(ctx, diag.Scheduling,
 		restartcheck.Restart{Ordinal: ordinal, Revision: states.ByOrdinal[ordinal].PodRevision})
-	if result.Verdict != restartcheck.Refused || workload.IsKubernetesNodeLost(states.ByOrdinal[ordinal].Pod) {
+	if result.Severity != diag.Failed || workload.IsKubernetesNodeLost(states.ByOrdinal[ordinal].Pod) {
 		return err
 	}
 	return fault.New(fault.Refused, "%s", result.Text()).

@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -30,10 +31,10 @@ func RestartsToCheck(
 		nodeRestart := restartcheck.Restart{
 			Ordinal: ordinal, Revision: cmp.Or(bases[state.TemplateRevision], state.TemplateRevision), Image: image,
 			EditsWorkload: image != "" && state.TemplateImage != image,
-			SkippedChecks: []restartcheck.CheckName{restartcheck.SchedulingCheck, restartcheck.RollbackCheck, restartcheck.DigestsCheck},
+			SkippedChecks: []diag.Check{diag.Scheduling, diag.Rollback, diag.ImageDigests},
 		}
 		if !desired.Has(ordinal) && !roster.IsFollower(ordinal) { // the keys of a removed validator may have been destroyed
-			nodeRestart.SkippedChecks = append(nodeRestart.SkippedChecks, restartcheck.ReferencesCheck)
+			nodeRestart.SkippedChecks = append(nodeRestart.SkippedChecks, diag.References)
 		}
 		restarts = append(restarts, nodeRestart)
 	}
@@ -43,8 +44,8 @@ func RestartsToCheck(
 // refersToMissingObject reports whether a StatefulSet revision refers to an object, such as a ConfigMap, that no longer
 // exists. A halted node then gets the current pod template instead of that revision.
 func refersToMissingObject(ctx context.Context, session *step.Session, states *workload.NodeStates, ordinal int, revision string) (bool, error) {
-	result, err := session.RestartChecker(states).Check(ctx, restartcheck.ReferencesCheck, restartcheck.Restart{Ordinal: ordinal, Revision: revision})
-	return result.Verdict == restartcheck.Refused && !guardswitch.DisabledByTest("pruned-reference"), err
+	result, err := session.RestartChecker(states).Check(ctx, diag.References, restartcheck.Restart{Ordinal: ordinal, Revision: revision})
+	return result.Severity == diag.Failed && !guardswitch.DisabledByTest("pruned-reference"), err
 }
 
 // checkHaltedPodReplaceable returns an error if the pod of a halted node must stay: its data would be lost, or the
@@ -52,7 +53,7 @@ func refersToMissingObject(ctx context.Context, session *step.Session, states *w
 // because they can still be fixed after the deletion.
 func checkHaltedPodReplaceable(ctx context.Context, session *step.Session, states *workload.NodeStates, ordinal int, image string) error {
 	nodeRestart := RestartsToCheck(session, states, roster.Ordinals{ordinal}, image, nil)[0]
-	nodeRestart.SkippedChecks = append(nodeRestart.SkippedChecks, restartcheck.ReferencesCheck, restartcheck.AdmissionCheck)
+	nodeRestart.SkippedChecks = append(nodeRestart.SkippedChecks, diag.References, diag.PodCreation)
 	err := session.RestartChecker(states).RequireRestartable(ctx, nodeRestart)
 	if err == nil {
 		return nil

@@ -1,4 +1,4 @@
-package doctor
+package checkup
 
 import (
 	"testing"
@@ -9,11 +9,10 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/fake"
 
-	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
-	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
 func TestARecentRestartOfAReadyPodIsAWarning(t *testing.T) {
@@ -29,15 +28,14 @@ func TestARecentRestartOfAReadyPodIsAWarning(t *testing.T) {
 		}}
 		return workload.NodeState{Pod: p}
 	}
-	x := examination{session: &step.Session{}, workloads: &workload.NodeStates{ByOrdinal: map[int]workload.NodeState{0: restarted("v-0", 2*time.Hour), 1: restarted("v-1", time.Minute), 2: {}}}}
-	x.session.Clients = &kube.Clients{Namespace: "net", Kube: fake.NewClientset()}
-	x.network = &v1alpha1.ValidatorNetwork{ObjectMeta: metav1.ObjectMeta{Namespace: "net"}}
-	x.checkContainerFailures(t.Context())
-	require.Len(t, x.checks, 1)
-	c := x.checks[0].For(remedy.Caller{Context: "test"})
-	require.Equal(t, "container restarts", c.Name)
-	require.Equal(t, Warning, c.Result)
-	require.Equal(t, "pod v-1 (restart count 1), container node exited 2: panic: nil map", c.Message)
-	require.Equal(t, "kubectl -n net logs v-1 -c node --previous --context test", c.Fix)
-	require.Equal(t, c.Fix, (c.Remedies)[0].Line)
+	var s Snapshot
+	s.NodeStates = &workload.NodeStates{ByOrdinal: map[int]workload.NodeState{0: restarted("v-0", 2*time.Hour), 1: restarted("v-1", time.Minute), 2: {}}}
+	s.Clients, s.Now = &kube.Clients{Namespace: "net", Kube: fake.NewClientset()}, time.Now()
+	found := RecentRestarts(t.Context(), s, nil)
+	require.Len(t, found, 1)
+	require.Equal(t, diag.ContainerRestarts, found[0].Check)
+	require.Equal(t, diag.Warning, found[0].Severity)
+	require.Equal(t, "v-1: container node exited 2: panic: nil map", found[0].Text().String())
+	require.Equal(t, "kubectl logs v-1 -c node --previous --context test", remedy.Caller{Context: "test"}.Render(found[0].Advice))
+	require.Empty(t, RecentRestarts(t.Context(), s, found), "a pod is reported once")
 }
