@@ -263,7 +263,7 @@ func (w *world) diagnose() (advice remedy.Advice) {
 		d, err := s.DiagnoseHalt(ctx)
 		if err == nil {
 			advice = remedy.New("%s; %s", d.Message, d.FullAdvice())
-			keyIsMissing = d.Cause == census.CauseKeyMismatch
+			keyIsMissing = d.Reason == census.CauseKeyMismatch
 		}
 		return err
 	}}

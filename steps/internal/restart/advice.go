@@ -55,7 +55,7 @@ func (r *Runner) failureAdvice(ctx context.Context, ordinals roster.Ordinals, er
 	case census.ExitedWithWrongAppHash(nodeState.Pod): // no restart fixes a wrong app hash
 		return remedy.New("its app hash differs from the chain's; check its binary and settings, then replace its data: %s",
 			remedy.Resync(r.session.Layout.Name(firstOrdinal)))
-	case r.hasMissedUpgrade(nodeState.Pod):
+	case r.hasMissedUpgrade(nodeState.Pod, record):
 		return r.upgradeAdvice(nodeState)
 	case gate.DescribeMovedTag(record, nodeState.Pod) != "":
 		return remedy.New("%s; %s, then run: %s", gate.DescribeMovedTag(record, nodeState.Pod),

@@ -101,12 +101,12 @@ func (r *Runner) awaitsUpgrade(pod *corev1.Pod) bool {
 	return HasExitedForUpgrade(pod, upgrades)
 }
 
-// hasMissedUpgrade reports whether a pod's node has exited for an upgrade, and the ValidatorNetwork has the condition
-// UpgradeUnprepared. Unlike awaitsUpgrade, it also counts an exit below the chain's height. For example, this network's
-// nodes exit at height 100, while the chain's other validators upgrade in time and are now at height 150.
-func (r *Runner) hasMissedUpgrade(pod *corev1.Pod) bool {
+// hasMissedUpgrade reports whether a restarted node has exited for an upgrade that it has never had. If the restart has changed
+// its revision, that revision may merely have an outdated image, so only the condition UpgradeUnprepared decides.
+func (r *Runner) hasMissedUpgrade(pod *corev1.Pod, record *v1alpha1.Transition) bool {
 	exit := workload.LastExit(pod)
-	return exit != nil && nodelog.LastMessage(exit.Message, nodelog.UpgradeNeeded).Height > 0 && r.upgradeUnpreparedCondition() != nil
+	return exit != nil && nodelog.LastMessage(exit.Message, nodelog.UpgradeNeeded).Height > 0 &&
+		(record.FromRevision == record.ToRevision || r.upgradeUnpreparedCondition() != nil)
 }
 
 // upgradeUnpreparedCondition returns the condition UpgradeUnprepared if it is true, or nil.

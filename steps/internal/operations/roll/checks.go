@@ -1,6 +1,7 @@
 package roll
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -122,4 +123,23 @@ func completePlan(
 		rollPlan.Warnings = append(rollPlan.Warnings, pullWarnings...)
 	}
 	return err
+}
+
+// checkSettingsNotRejected returns an error if a roll would skip a node whose unfinished restart has failed with the changed settings,
+// and give them to other nodes.
+func checkSettingsNotRejected(session *step.Session, observed *census.Census, rolling plan.RollingRestart) error {
+	remaining := rolling.RemainingNodes(observed)
+	if len(remaining) == 0 {
+		return nil
+	}
+	var rejection error
+	for _, ordinal := range network.NodesInTransition(session.Network) {
+		if err := gate.CheckSettingsAccepted(observed.NodeStates, ordinal); err != nil {
+			if remaining.Has(ordinal) {
+				return nil // the user tries that node again
+			}
+			rejection = cmp.Or(rejection, err)
+		}
+	}
+	return rejection
 }
