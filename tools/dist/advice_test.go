@@ -20,6 +20,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/doctor"
 	"github.com/rollcall-dev/rollcall/internal/diag"
+	"github.com/rollcall-dev/rollcall/internal/rbac"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
@@ -71,9 +72,6 @@ func adviceCases() []adviceCase {
 	reinstall, corrected := func(s advisedSite) { s.apply(s.file("install-namespaced.yaml")) }, deploying(nodeTemplate{})
 	restoreKeys := func(s advisedSite) { s.secret("alice-keys", s.keys) }
 	limitPods, raiseLimit := running("create", "quota", "limit", "--hard=pods=0"), running("patch", "quota/limit", "-p", `{"spec":{"hard":{"pods":"9"}}}`)
-	patchNetwork := func(patch string) func(advisedSite) {
-		return running("patch", "validatornetwork/net", "--type=merge", "-p", patch)
-	}
 	enforceLevel := func(level string) func(advisedSite) {
 		return func(s advisedSite) {
 			s.run("label", "--overwrite", "namespace", s.ns, "pod-security.kubernetes.io/enforce="+level)
@@ -83,8 +81,8 @@ func adviceCases() []adviceCase {
 	return []adviceCase{
 		{check: diag.JobTemplates, provoke: running("delete", "cronjob/roll"), advises: "apply the installation", byHand: reinstall},
 		{check: diag.Image, provoke: running("set", "image", "cronjob/roll", "*=other"), advises: "apply the installation", byHand: reinstall},
-		{check: diag.ImagePulls, provoke: running("patch", "serviceaccount/rollcall", "-p", `{"imagePullSecrets":[{"name":"pull"}]}`),
-			advises: "create secret docker-registry pull"},
+		{check: diag.ImagePulls, advises: "create secret docker-registry pull",
+			provoke: running(slices.Concat([]string{"patch", "serviceaccount", "-p", `{"imagePullSecrets":[{"name":"pull"}]}`}, rbac.ServiceAccounts)...)},
 		{check: diag.NewPods, provoke: limitPods, advises: "(?i)quota", byHand: raiseLimit},
 		{check: diag.HelperPods, provoke: limitPods, advises: "(?i)quota", byHand: raiseLimit},
 		{check: diag.Permissions, advises: "rbac --apply"},
@@ -92,8 +90,6 @@ func adviceCases() []adviceCase {
 			provoke: running("create", "rolebinding", "ann", "--role=rollcall-viewer", "--user=ann")},
 		{check: diag.DriftRepair, provoke: running("patch", "cronjob/reconcile", "-p", `{"spec":{"suspend":true}}`), advises: "patch cronjob"},
 
-		{check: diag.ValidatorCount, provoke: patchNetwork(`{"spec":{"safety":{"minValidators":2}}}`), advises: "lower spec.safety.minValidators",
-			byHand: patchNetwork(`{"spec":{"safety":{"minValidators":1}}}`)},
 		{check: diag.Keys, provoke: running("delete", "secret/alice-keys"), advises: "correct the Secrets", byHand: restoreKeys},
 		{check: diag.StakedKeys, advises: "restore the staked key", byHand: restoreKeys, provoke: func(s advisedSite) {
 			var key struct{ Address string }
@@ -104,7 +100,9 @@ func adviceCases() []adviceCase {
 		}},
 		{check: diag.OperatorKeys, advises: "create secret generic alice-keys",
 			provoke: running("patch", "secret/alice-keys", "-p", `{"data":{"operator.mnemonic":null}}`)},
-		{check: diag.NextCandidate, advises: "create secret generic bob-keys"},
+		{check: diag.NextCandidate, advises: "create secret generic bob-keys", provoke: func(s advisedSite) {
+			s.secret("bob-keys", map[string][]byte{"priv_validator_key.json": newKeys(s.t)["priv_validator_key.json"]})
+		}},
 
 		{check: diag.Guard, advises: "annotate statefulset", provoke: func(s advisedSite) {
 			s.run("annotate", "statefulset/alice-node", "rollcall.dev/break-glass=emergency")
@@ -115,11 +113,11 @@ func adviceCases() []adviceCase {
 		{check: diag.VolumeClaims, provoke: running("annotate", "pvc/data", "meta.helm.sh/release-name=alice"), advises: "patch persistentvolume"},
 		{check: diag.Resync, advises: "resync-job/rbac.yaml"},
 		{check: diag.DoubleSignHeight, provoke: deploying(nodeTemplate{arguments: "--consensus.double_sign_check_height=10,"}),
-			advises: "remove", byHand: corrected},
+			advises: "^set it to 0", byHand: deploying(nodeTemplate{arguments: "--consensus.double_sign_check_height=0,"})},
 
 		{check: diag.References, provoke: deploying(nodeTemplate{container: "envFrom: [{configMapRef: {name: gone}}], "}),
 			advises: "^restore it", byHand: running("create", "configmap", "gone")},
-		{check: diag.PodCreation, provoke: enforceLevel("restricted"), advises: "(?i)security", byHand: enforceLevel("baseline")},
+		{check: diag.PodCreation, provoke: enforceLevel("restricted"), advises: "change the rule", byHand: enforceLevel("baseline")},
 		{check: diag.Rollback, provoke: deploying(nodeTemplate{set: "revisionHistoryLimit: 0, "}), advises: "^remove revisionHistoryLimit", byHand: corrected},
 		{check: diag.LivenessProbe, provoke: deploying(nodeTemplate{container: liveness}), advises: "periodSeconds: 10 and failureThreshold: 360",
 			byHand: deploying(nodeTemplate{container: liveness + "startupProbe: {tcpSocket: {port: 26657}, periodSeconds: 10, failureThreshold: 360}, "})},
@@ -143,7 +141,7 @@ func checksWithoutCase() map[diag.Check]string {
 		"not followed yet: it needs Argo, Flux, Argo CD or a controller": {diag.Argo, diag.WorkflowTemplates, diag.GitOpsSelfHeal, diag.GitOpsResults, diag.WorkloadOwner},
 		"not followed yet: it needs several clusters":                    {diag.MemberCluster, diag.MemberAddresses, diag.MovedKeys},
 		"not followed yet: it needs running nodes": {
-			diag.Network, diag.Manifests, diag.Lock, diag.GenesisJob, diag.GenesisSettings, diag.NodeDrains, diag.OtherNodes, diag.DataDirectory,
+			diag.Network, diag.ValidatorCount, diag.Manifests, diag.Lock, diag.GenesisJob, diag.GenesisSettings, diag.NodeDrains, diag.OtherNodes, diag.DataDirectory,
 			diag.PodReplacement, diag.UnguardedRestarts, diag.KeyMount, diag.ImageDigests, diag.DiskSpace, diag.ValidatorPods, diag.NodeRPC,
 			diag.Followers, diag.Witnesses, diag.DomainLoss,
 		},

@@ -43,7 +43,8 @@ func checkRestarts(
 	if err != nil {
 		return nil, err
 	}
-	if err := checkIrreversibleRetry(session, observed, rolling, remaining); err != nil {
+	if err := cmp.Or(checkIrreversibleRetry(session, observed, rolling, remaining),
+		checkSettingsNotRejected(session, observed, remaining, haltChange)); err != nil {
 		return nil, err
 	}
 	var checks []func() error
@@ -127,9 +128,8 @@ func completePlan(
 
 // checkSettingsNotRejected returns an error if a roll would skip a node whose unfinished restart has failed with the changed settings,
 // and give them to other nodes.
-func checkSettingsNotRejected(session *step.Session, observed *census.Census, rolling plan.RollingRestart) error {
-	remaining := rolling.RemainingNodes(observed)
-	if len(remaining) == 0 {
+func checkSettingsNotRejected(session *step.Session, observed *census.Census, remaining roster.Ordinals, haltChange plan.HaltHeightChange) error {
+	if haltChange.IsRemoval() { // without this roll, the other validators would stop at the halt height
 		return nil
 	}
 	var rejection error

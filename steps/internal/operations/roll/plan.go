@@ -76,11 +76,6 @@ func Plan(ctx context.Context, session *step.Session, opts planning.Options, req
 		checkTemplateUnchangedSinceStart(ctx, session, snapshot, rolling, recordedPlan.RollingRestart)); err != nil {
 		return step.Result{}, err
 	}
-	if !haltChange.IsRemoval() { // without this roll, the other validators would stop at the halt height
-		if err := checkSettingsNotRejected(session, snapshot, rolling); err != nil {
-			return step.Result{}, err
-		}
-	}
 	transitions, err := checkRestarts(ctx, session, snapshot, rolling, haltChange)
 	if err != nil {
 		return step.Result{}, err
