@@ -194,6 +194,8 @@ func TestTheFirstAdviceRemovesTheFinding(t *testing.T) {
 					require.NotEqual(t, diag.Failed, row.Result, "%+v", row)
 				}
 			})
+			stored := s.run("get", "secret/alice-keys", `-o=go-template={{index .data "priv_validator_key.json" | base64decode}}`)
+			require.JSONEq(t, string(s.keys["priv_validator_key.json"]), stored, "the advice keeps the consensus key")
 		})
 	}
 }

@@ -125,7 +125,7 @@ func (e *examination) checkNextCandidate(ctx context.Context) {
 	}
 	switch {
 	case errors.Is(err, census.ErrNoOperatorKey):
-		e.reportWithFix(check, diag.Absent, e.storeOperatorKeyCommand(ordinal), "the operator key of %s is not in the cluster, "+consequence, name)
+		e.reportWithFix(check, diag.Absent, e.storeOperatorKeyCommand(ctx, ordinal), "the operator key of %s is not in the cluster, "+consequence, name)
 	case apierrors.IsForbidden(err):
 		e.report(check, diag.Unknown, "you do not have permission to read Secret %s of %s", secret, name)
 	case err != nil:

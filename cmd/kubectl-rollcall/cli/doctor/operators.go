@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
@@ -38,7 +40,7 @@ func (e *examination) checkOperatorKeys(ctx context.Context, validators []keys.V
 	}
 	if len(namesWithoutKey) > 0 {
 		first, _ := e.layout.Ordinal(namesWithoutKey[0])
-		e.reportWithFix(check, diag.Absent, remedy.New("when needed, set spec.keys.offline or run: %s", e.storeOperatorKeyCommand(first)),
+		e.reportWithFix(check, diag.Absent, remedy.New("when needed, set spec.keys.offline or run: %s", e.storeOperatorKeyCommand(ctx, first)),
 			"not in the cluster for %s, so an unstake or unjail of these validators would fail", fault.JoinNames(namesWithoutKey))
 	}
 	if len(e.checks) == checksBefore {
@@ -75,9 +77,15 @@ func (e *examination) operatorSecretName(ordinal int) string {
 	return cmp.Or(census.OperatorSecretName(e.network, ordinal), census.SecretName(e.network, ordinal))
 }
 
-// storeOperatorKeyCommand returns the command that adds an operator key to a Secret, and keeps the Secret's other entries.
-func (e *examination) storeOperatorKeyCommand(ordinal int) remedy.Advice {
-	return remedy.Kubectl("create secret generic %s --from-file=%s=FILE --dry-run=client -o yaml",
-		e.operatorSecretName(ordinal), e.layout.ExpandPlaceholders(adapters.OperatorEntry(e.network.Spec), ordinal)).
-		PipedTo("kubectl apply --server-side --field-manager=operator-key -f -").InNamespace(e.network.Namespace).InCluster(e.layout.Cluster(ordinal)).Advice()
+// storeOperatorKeyCommand returns the command that adds an operator key to a Secret, and keeps the Secret's other entries. It must
+// not use kubectl apply, which removes the entries of an earlier apply, such as the consensus key, even with --server-side.
+func (e *examination) storeOperatorKeyCommand(ctx context.Context, ordinal int) remedy.Advice {
+	name, namespace := e.operatorSecretName(ordinal), e.network.Namespace
+	entry := e.layout.ExpandPlaceholders(adapters.OperatorEntry(e.network.Spec), ordinal)
+	command := remedy.Kubectl("create secret generic %s --from-file=%s=FILE", name, entry)
+	if _, err := e.clientsOf(ordinal).Kube.CoreV1().Secrets(namespace).Get(ctx, name, metav1.GetOptions{}); !apierrors.IsNotFound(err) {
+		command = remedy.Kubectl("%s --dry-run=client -o yaml", command.Args).
+			PipedTo(fmt.Sprintf("kubectl -n %s patch secret %s --patch-file=/dev/stdin", namespace, name))
+	}
+	return command.InNamespace(namespace).InCluster(e.layout.Cluster(ordinal)).Advice()
 }
