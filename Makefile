@@ -40,7 +40,7 @@ build: ## build programs and images into bin/ and out/
 # test/runner/cases.go is the table of all tests. The runner skips what has passed on the same files.
 runner = $(GO) build -o bin/runner ./test/runner && exec bin/runner
 
-test: ## the tests for every change: the product's unit tests, the documentation, a sample of the simulator, a real API server and a real chain
+test: ## the tests for every change: the product's unit tests, the documentation, a real API server and a real chain
 	@export KUBERNETES=$${KUBERNETES:-auto}; $(runner) change
 
 test-ci: ## the landing, which CI runs: make test, the other unit and integration tests, the embedded cluster, and the linters

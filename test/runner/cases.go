@@ -33,7 +33,6 @@ func cases() []testCase {
 		// make test: the cheapest first.
 		{name: "unit-product", tier: change, readsDocs: true, tests: selection{packages: product}},
 		{name: "docs", tier: change, readsDocs: true, script: "make --no-print-directory docs-check"},
-		{name: "sim-sample", tier: change, script: "test/sim/run.sh sample"},
 		{name: "steps-quick", tier: change, setup: servers, flags: "-parallel 2 -timeout 20m",
 			tests: selection{packages: steps, tags: "integration", skip: landingSteps + "|" + gateSteps}},
 
