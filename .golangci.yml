@@ -89,7 +89,7 @@ linters:
             - {pkg: github.com/rollcall-dev/rollcall/internal/rbac, desc: a higher layer}
             - {pkg: github.com/rollcall-dev/rollcall/internal/runs, desc: a higher layer}
         pending:
-          files: ["${config-path}/steps/internal/**", "!${config-path}/steps/internal/{pending,planning,operations,reconciler}/**", "!$test"]
+          files: ["${config-path}/steps/internal/**", "!${config-path}/steps/internal/{pending,planning,haltheight,upgradeguard,haltrestart,operations,reconciler}/**", "!$test"]
           deny:
             - {pkg: github.com/rollcall-dev/rollcall/steps/internal/pending, desc: a higher layer}
             - {pkg: github.com/rollcall-dev/rollcall/steps/internal/planning, desc: a higher layer}

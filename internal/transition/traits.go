@@ -1,9 +1,9 @@
-// Package transition describes the kinds of transition, and converts one kind into another. A transition is the restart
+// Package transition describes the kinds of transition, and their state machine. A transition is the restart
 // of a chain node's pod that is in progress, recorded in status.roster so that a later run can finish it after an
 // interruption.
 //
 // Code that is shared by all operations checks a trait, such as ChangesKey, and does not compare kinds. A new kind
-// therefore needs only an entry in this file, and an operation that finishes it.
+// therefore needs only an entry in this file, its path in phase.go, and an operation with its actions.
 package transition
 
 import (

@@ -70,26 +70,18 @@ const firstNodePollInterval = 250 * time.Millisecond
 func (b *Baselines) awaitFirstNode(ctx context.Context, ordinal int) (chainResumed bool, _ error) {
 	session, firstNode, verifier := b.gate.session, roster.Ordinals{ordinal}, NewVerifier(b.gate.session, b.gate.Timeouts)
 	name := session.Layout.Name(ordinal)
-	limit := step.WaitLimit{MinDuration: b.gate.StartTimeout()}
-	err := b.gate.WaitWithActions(ctx, "the first restarted node", limit, firstNodePollInterval,
-		func(ctx context.Context, blocks *step.BlockMonitor, actions *PodActions) (step.PollResult, error) {
-			nodeStates, err := session.Workload.List(ctx)
-			if err != nil {
-				return step.PollResult{}, err
-			}
-			actions.StartDelayedPodsOf = nodeStates
-			nodes, state := b.gate.NodeStatuses(ctx, nil, firstNode), nodeStates.ByOrdinal[ordinal]
+	err := b.gate.AwaitStart(ctx, "the first restarted node", verifier, firstNode, firstNodePollInterval,
+		func(ctx context.Context, blocks *step.BlockMonitor, nodeStates *workload.NodeStates) (step.PollResult, error) {
+			nodes, pod := b.gate.NodeStatuses(ctx, nil, firstNode), nodeStates.ByOrdinal[ordinal].Pod
 			if err := b.CheckDataSurvived(ctx, nodeStates, nodes, firstNode); err != nil {
 				return b.PollOutcome(err)
 			}
 			chainResumed = blocks.BlockCount() > 1
-			if pod := state.Pod; pod != nil && pod.DeletionTimestamp == nil && (b.dataChecked[pod.UID] || nodes[ordinal].Height > 0) {
+			if pod != nil && pod.DeletionTimestamp == nil && (b.dataChecked[pod.UID] || nodes[ordinal].Height > 0) {
 				return step.Done(), nil
 			}
-			failure := cmp.Or(verifier.CheckPods(ctx, nodeStates, firstNode),
-				verifier.CheckCrashLoop(ctx, state.Pod, b.gate.Timeouts.TroubleAfter), restartcheck.CheckDeletionCanFinish(state.Pod, session.Now()))
-			waitingFor := cmp.Or(verifier.PodProblem(ordinal), name+" to start with its chain data")
-			return step.PollResult{Failure: failure, WaitingFor: waitingFor, MadeProgress: verifier.IsStartProgressing(firstNode)}, nil
+			failure := cmp.Or(verifier.CheckCrashLoop(ctx, pod, b.gate.Timeouts.TroubleAfter), restartcheck.CheckDeletionCanFinish(pod, session.Now()))
+			return step.PollResult{Failure: failure, WaitingFor: name + " to start with its chain data"}, nil
 		})
 	if !fault.HasCode(err, fault.TimedOut) || !b.AdviceFor(err).IsEmpty() {
 		return chainResumed, err

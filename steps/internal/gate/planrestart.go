@@ -81,7 +81,7 @@ func PlanRestart(
 	node := observed.NodeStates.ByOrdinal[validator.Ordinal]
 	restart := NewTransition(v1alpha1.TransitionRestart, observed.Height, node)
 	target := rollout.NewPlanner(session.Network, observed.NodeStates).RestartTarget(validator.Ordinal,
-		rollout.RestartRequest{DeploysTemplate: options.UseCurrentTemplate, NoRollback: options.NoRollback})
+		rollout.RestartRequest{DeploysTemplate: options.UseCurrentTemplate, NoRollback: options.NoRollback, ReplacesData: options.Purpose == precondition.Resync})
 	restart.FromRevision, restart.ToRevision, restart.NoRollback = target.FromRevision, target.ToRevision, target.NoRollback
 	switch {
 	case node.Pod == nil && !node.ExpectsPod && roster.IsAuxiliary(validator.Ordinal):

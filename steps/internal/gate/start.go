@@ -1,6 +1,7 @@
 package gate
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
 // This file decides whether a restarted chain node is still making progress with its start, so that a slow start is not
@@ -118,4 +120,30 @@ func (g *Gate) NodeStatuses(ctx context.Context, observed *census.Census, ordina
 		statuses[ordinal] = status
 	}
 	return statuses
+}
+
+// AwaitStart waits until the new pods of some nodes have started, as judged by hasStarted. It creates the pods that a StatefulSet
+// holds back, extends StartTimeout while a slow start makes progress, and fails if a pod cannot start.
+func (g *Gate) AwaitStart(
+	ctx context.Context, goal string, verifier *Verifier, nodes roster.Ordinals, interval time.Duration,
+	hasStarted func(context.Context, *step.BlockMonitor, *workload.NodeStates) (step.PollResult, error),
+) error {
+	return g.WaitWithActions(ctx, goal, step.WaitLimit{MinDuration: g.StartTimeout()}, interval,
+		func(ctx context.Context, blocks *step.BlockMonitor, actions *PodActions) (step.PollResult, error) {
+			nodeStates, err := g.session.Workload.List(ctx)
+			if err != nil {
+				return step.PollResult{}, err
+			}
+			actions.StartDelayedPodsOf = nodeStates
+			startErr := verifier.CheckPods(ctx, nodeStates, nodes)
+			outcome, err := hasStarted(ctx, blocks, nodeStates)
+			if err == nil && outcome.Done {
+				return outcome, nil
+			}
+			for _, ordinal := range nodes {
+				outcome.WaitingFor = cmp.Or(verifier.PodProblem(ordinal), outcome.WaitingFor)
+			}
+			outcome.Failure = cmp.Or(outcome.Failure, startErr)
+			return outcome.WithProgress(verifier.IsStartProgressing(nodes)), err
+		})
 }

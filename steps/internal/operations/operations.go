@@ -7,20 +7,16 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/handover"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/recovery"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/resync"
-	"github.com/rollcall-dev/rollcall/steps/internal/operations/roll"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/rotate"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
 	"github.com/rollcall-dev/rollcall/steps/internal/pending"
 )
 
-// Finishers maps each kind of transition to the function that finishes it. A run records it in the ValidatorNetwork's
-// status, so that a later run can finish it.
+// Finishers has each operation's actions, by the kind of its transitions. A restart and a rollback need only the default actions.
 var Finishers = pending.Finishers{
-	v1alpha1.TransitionRestart:  roll.FinishRestart,
-	v1alpha1.TransitionRollback: roll.FinishRollback,
-	v1alpha1.TransitionUpgrade:  upgrade.Finish,
-	v1alpha1.TransitionRotate:   rotate.Finish,
-	v1alpha1.TransitionHandover: handover.Finish,
-	v1alpha1.TransitionResync:   resync.Finish,
-	v1alpha1.TransitionRecover:  recovery.Finish,
+	v1alpha1.TransitionUpgrade:  upgrade.Handlers,
+	v1alpha1.TransitionRotate:   rotate.Handlers,
+	v1alpha1.TransitionHandover: handover.Handlers,
+	v1alpha1.TransitionResync:   resync.Handlers,
+	v1alpha1.TransitionRecover:  recovery.Handlers,
 }

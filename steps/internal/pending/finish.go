@@ -27,13 +27,8 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
-// Finisher continues a batch of transitions of one kind, which an earlier run has left. Before the call, Finish pauses
-// the StatefulSets' rollouts, so that Kubernetes replaces no pod by itself. A transition that the Finisher leaves
-// pending may block the run.
-type Finisher func(ctx context.Context, session *step.Session, runner *restart.Runner, batch roster.Ordinals, workloads *workload.NodeStates) error
-
-// Finishers has the Finisher of each kind of transition.
-type Finishers map[v1alpha1.TransitionKind]Finisher
+// Finishers returns the operation's actions for each kind of transition that needs more than the defaults of restart.Handlers.
+type Finishers map[v1alpha1.TransitionKind]func(*step.Session, *restart.Runner) restart.Handlers
 
 // Finish completes or reverts the transitions that earlier runs have left. It skips the transitions that this run's
 // own steps continue. It returns an error if a remaining transition blocks this run. If Finish had to roll a restart
@@ -190,13 +185,13 @@ func (f Finishers) finishBatch(
 	if len(batch) == 1 && wasRemoved(session, snapshot, first, workloads.ByOrdinal[first], current) {
 		return runner.DropTransition(ctx, first)
 	}
-	finish, known := f[current.Kind]
-	if !known { // a newer release of Rollcall must have recorded this kind, so treat it as a restart
-		finish = f[v1alpha1.TransitionRestart]
+	var handlers restart.Handlers
+	if handlersOf, found := f[current.Kind]; found {
+		handlers = handlersOf(session, runner)
 	}
-	// If the Finisher reports a stall, write it to the status now. The run continues, and decides from the status
+	// If an action reports a stall, write it to the status now. The run continues, and decides from the status
 	// whether the transition blocks it.
-	return session.StoreStalls(ctx, finish(ctx, session, runner, batch, workloads))
+	return session.StoreStalls(ctx, runner.Resume(ctx, batch, workloads, handlers))
 }
 
 // clearStall clears the stall of a transition whose validator works again, so that it can be verified.

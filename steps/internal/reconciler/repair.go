@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
-
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/runs"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -47,7 +47,7 @@ func runRepair(ctx context.Context, s *step.Session, settings Settings, runOpera
 	limit := settings.RepairTimeout.DurationFor(outcome.Report.Interval)
 	if operation.Get(chosen.Operation).WaitsForHeight { // an upgrade: allow for the wait until its height, and for the data migration
 		settings.ReadyTimeout = cmp.Or(settings.ReadyTimeout, upgrade.DefaultMigrationTimeout)
-		limit = max(limit, upgrade.ImminentWithin+settings.ReadyTimeout)
+		limit = max(limit, plan.ImminentWithin+settings.ReadyTimeout)
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fault.New(fault.TimedOut, "the repair has reached its time limit of %s", limit).
 		Wrap(context.DeadlineExceeded).

@@ -3,6 +3,7 @@ package restart
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -257,8 +258,11 @@ func (p *prover) extendBatch(ctx context.Context, podActions *gate.PodActions) e
 	batch, err := p.options.MoreRestarts(ctx)
 	if err == nil && len(batch) > 0 {
 		podActions.EnlargeBatch = func(ctx context.Context) error {
+			if err := p.BeginTransitions(ctx, batch); err != nil {
+				return err
+			}
 			const chainHalted = true
-			added, _, err := p.replacePods(ctx, batch, chainHalted)
+			added, _, err := p.replacePods(ctx, slices.Sorted(maps.Keys(batch)), chainHalted)
 			p.allNodes, p.unprovenNodes = p.allNodes.Union(added), p.unprovenNodes.Union(added)
 			return err
 		}

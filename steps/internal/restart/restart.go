@@ -32,12 +32,22 @@ var ErrRolledBack = errors.New("was rolled back")
 // deleted in that time, for example because the API server is unreachable, Restart skips its validator. moreRestarts is
 // nil unless the batch was chosen on a halted chain.
 func (r *Runner) Restart(ctx context.Context, batch map[int]*v1alpha1.Transition, moreRestarts MoreRestarts) (skipped roster.Ordinals, err error) {
-	chainHalted := moreRestarts != nil
-	deleted, skipped, err := r.replacePods(ctx, batch, chainHalted)
-	if err != nil && gate.RefusalsIn(err) == nil || len(deleted) == 0 {
-		return skipped, err
+	if err := r.BeginTransitions(ctx, batch); err != nil {
+		return nil, err
 	}
-	return skipped, cmp.Or(r.VerifyOrRollBack(ctx, deleted, moreRestarts), err)
+	err = r.Drive(ctx, slices.Sorted(maps.Keys(batch)), transition.Recorded, Handlers{
+		transition.Stop: func(ctx context.Context, nodes roster.Ordinals) (deleted roster.Ordinals, err error) {
+			deleted, skipped, err = r.replacePods(ctx, nodes, moreRestarts != nil)
+			if err != nil && gate.RefusalsIn(err) == nil {
+				return nil, err
+			}
+			return deleted, err
+		},
+		transition.Prove: func(ctx context.Context, nodes roster.Ordinals) (roster.Ordinals, error) {
+			return nil, r.VerifyOrRollBack(ctx, nodes, moreRestarts)
+		},
+	})
+	return skipped, err
 }
 
 // MoreRestarts returns further restarts for a batch that began on a halted chain. Suppose that the batch restarts two
@@ -46,14 +56,10 @@ func (r *Runner) Restart(ctx context.Context, batch map[int]*v1alpha1.Transition
 // therefore joins the batch while the chain is halted.
 type MoreRestarts func(context.Context) (map[int]*v1alpha1.Transition, error)
 
-// replacePods records the transitions of a batch, and deletes its pods. It skips the nodes whose safety checks have
+// replacePods deletes the pods of a recorded batch. It skips the nodes whose safety checks have
 // become too old. halted is true if the batch is permitted only because the chain is halted.
-func (r *Runner) replacePods(ctx context.Context, batch map[int]*v1alpha1.Transition, halted bool) (deleted, skipped roster.Ordinals, err error) {
-	ordinals := roster.Ordinals(slices.Sorted(maps.Keys(batch)))
-	if err := r.BeginTransitions(ctx, batch); err != nil {
-		return nil, nil, err
-	}
-	r.session.Log.Info("restarting "+r.JoinNames(ordinals), "revision", batch[ordinals[0]].ToRevision)
+func (r *Runner) replacePods(ctx context.Context, ordinals roster.Ordinals, halted bool) (deleted, skipped roster.Ordinals, err error) {
+	r.session.Log.Info("restarting "+r.JoinNames(ordinals), "revision", r.PendingTransition(ordinals[0]).ToRevision)
 	request := gate.StopRequest{Purpose: precondition.Restart, Nodes: ordinals, QuorumCheckedAt: r.LastCensus.TakenAt}
 	if halted {
 		request.IsHaltEnding = r.HaltEndDetector(r.LastCensus, ordinals)
@@ -200,7 +206,7 @@ func (r *Runner) rollBackOrStall(ctx context.Context, unproven roster.Ordinals, 
 		return err
 	}
 	if len(toRollBack) > 0 {
-		cause = r.RollBack(ctx, nodeStates, toRollBack, cause)
+		cause = r.rollBack(ctx, nodeStates, toRollBack, cause)
 	}
 	if irreversible := unproven.Without(toRollBack); len(irreversible) > 0 && ctx.Err() == nil {
 		advice := r.failureAdvice(ctx, irreversible, cause)

@@ -8,9 +8,8 @@ import (
 	"slices"
 	"time"
 
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
-
 	"github.com/sethvargo/go-retry"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
@@ -73,9 +72,9 @@ func (r *Runner) onlyChangesWorkingHaltHeight(ctx context.Context, nodeStates *w
 // rollbackAttempts bounds how often a pod may come back with the wrong revision.
 const rollbackAttempts = 3
 
-// RollBack restores the previous revision of validators whose rollback is recorded in the status. cause is why their
-// restart has failed. RollBack returns an error even if the rollback works: that error wraps cause and ErrRolledBack.
-func (r *Runner) RollBack(ctx context.Context, nodeStates *workload.NodeStates, ordinals roster.Ordinals, cause error) error {
+// rollBack restores the previous revision of validators whose rollback is recorded in the status. cause is why their
+// restart has failed. rollBack returns an error even if the rollback works: that error wraps cause and ErrRolledBack.
+func (r *Runner) rollBack(ctx context.Context, nodeStates *workload.NodeStates, ordinals roster.Ordinals, cause error) error {
 	names := r.JoinNames(ordinals)
 	for _, ordinal := range ordinals {
 		if upgrade := r.RolloutPlanner(nodeStates).UpgradeBlockingRollback(ordinal, r.PendingTransition(ordinal).ToRevision); upgrade != nil {

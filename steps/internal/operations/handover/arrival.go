@@ -12,6 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/internal/step/precondition"
+	"github.com/rollcall-dev/rollcall/internal/transition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/membership"
 )
@@ -47,10 +48,10 @@ func (m *keyHandover) runArrival(ctx context.Context) (step.Result, error) {
 			return step.Result{}, err
 		}
 	}
-	if err := m.restartWithKey(ctx, m.Ordinal); err != nil {
+	if err := m.Drive(ctx, roster.Ordinals{m.Ordinal}, transition.Recorded, m.handlers(m.releaseTimeout)); err != nil {
 		return step.Result{}, err
 	}
-	return m.verifyAndReport(ctx, displayName+" now signs in this network")
+	return m.report(ctx, displayName+" now signs in this network")
 }
 
 // runWithTemporaryKey waits until the node runs with a temporary key, and has caught up.

@@ -18,7 +18,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
-	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
+	"github.com/rollcall-dev/rollcall/steps/internal/upgradeguard"
 )
 
 // This file checks the destination before a validator moves to another of the network's Kubernetes clusters. The user
@@ -42,7 +42,7 @@ func checkDestination(ctx context.Context, s *step.Session, sourceState *census.
 	if err := checkDestinationNode(ctx, destination, destinationState, ordinal, move); err != nil {
 		return fmt.Errorf("cluster %s: %w", move.ToCluster, err)
 	}
-	if err := upgrade.CheckKeyRestart(ctx, destination, destinationState, ordinal); err != nil {
+	if err := upgradeguard.CheckKeyRestart(ctx, destination, destinationState, ordinal); err != nil {
 		return err
 	}
 	if s.Network.Spec.Safety.Survive == v1alpha1.DomainZone {

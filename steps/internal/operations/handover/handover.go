@@ -16,8 +16,11 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/transition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
@@ -27,6 +30,8 @@ import (
 type Handover struct {
 	*restart.Runner
 	session *step.Session
+	// moveResult describes the move to another cluster that has just been proven.
+	moveResult remedy.Advice
 }
 
 // New returns a Handover that restarts pods through runner.
@@ -55,20 +60,22 @@ func Run(ctx context.Context, s *step.Session, timeouts readiness.Timeouts, rele
 	// The key moves to a remote signer, or out to another network. Record the start of the handover, unless an earlier
 	// attempt has already released the key to another network, which leaves nothing to do here.
 	displayName := s.Layout.DisplayName(m.Ordinal)
-	if m.Side != plan.SideOut || m.MinSigningHeight == 0 {
-		if err := m.recordStart(ctx); err != nil {
-			return step.Result{}, err
-		}
-	}
-	if m.MinSigningHeight == 0 { // the key has not been released yet
+	handlers := m.handlers(releaseTimeout)
+	handlers[transition.ReleaseKey] = restart.ForEach(func(ctx context.Context, ordinal int) (err error) {
 		// Store the height in the plan too, so that a run that is killed after the handover does not start over.
-		m.MinSigningHeight, err = m.releaseKey(ctx, m.Ordinal, releaseTimeout, func(vnet *v1alpha1.ValidatorNetwork, height int64) {
+		m.MinSigningHeight, err = m.releaseKey(ctx, ordinal, releaseTimeout, func(vnet *v1alpha1.ValidatorNetwork, height int64) {
 			recorded.Handover.MinSigningHeight = height
 			if text, err := json.Marshal(recorded); err == nil {
 				network.RecordPlan(vnet, s.Common.RunUID, string(text))
 			}
 		})
-		if err != nil {
+		return err
+	})
+	if m.Side != plan.SideOut || m.MinSigningHeight == 0 {
+		if err := m.recordStart(ctx); err != nil {
+			return step.Result{}, err
+		}
+		if err := m.Drive(ctx, roster.Ordinals{m.Ordinal}, transition.Recorded, handlers); err != nil {
 			return step.Result{}, err
 		}
 	}
@@ -78,7 +85,7 @@ func Run(ctx context.Context, s *step.Session, timeouts readiness.Timeouts, rele
 		res.Outputs = m.outputs()
 		return res, nil
 	}
-	return m.verifyAndReport(ctx, displayName+" signs with its new signer")
+	return m.report(ctx, displayName+" signs with its new signer")
 }
 
 // keyHandover moves the key of one validator to another signer or network.
@@ -143,11 +150,8 @@ func (m *keyHandover) recordStart(ctx context.Context) error {
 	return m.BeginTransitions(ctx, map[int]*v1alpha1.Transition{m.Ordinal: pending})
 }
 
-// verifyAndReport waits until the new signer signs, and returns the step's result.
-func (m *keyHandover) verifyAndReport(ctx context.Context, successMessage string) (step.Result, error) {
-	if err := m.verifyNewSigner(ctx, m.Ordinal); err != nil {
-		return step.Result{}, err
-	}
+// report returns the step's result for a handover that is proven.
+func (m *keyHandover) report(ctx context.Context, successMessage string) (step.Result, error) {
 	if err := plan.RequireUnjailed(m.LastCensus, m.Ordinal, "has moved"); err != nil {
 		return step.Result{}, err
 	}

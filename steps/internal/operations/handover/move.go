@@ -15,7 +15,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/internal/step/precondition"
+	"github.com/rollcall-dev/rollcall/internal/transition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
 // This file moves a validator to another of the network's Kubernetes clusters. The move is recorded in the validator's
@@ -43,9 +45,9 @@ type clusterMove struct {
 func (h *Handover) runClusterMove(ctx context.Context, planned plan.KeyHandover, releaseTimeout step.WaitLimit) (step.Result, error) {
 	m, displayName := clusterMove{h, planned.Ordinal}, h.session.Layout.DisplayName(planned.Ordinal)
 	if network.ClusterMoveOf(h.session.Network, m.ordinal) != nil { // otherwise an earlier attempt of the step has ended the move
-		message, err := m.runStages(ctx, releaseTimeout)
+		err := m.drive(ctx, releaseTimeout)
 		if err != nil || h.session.Layout.Cluster(m.ordinal) == planned.ToCluster {
-			return step.ResultWithAdvice(message), err
+			return step.ResultWithAdvice(h.moveResult), err
 		}
 	}
 	if h.session.Layout.Cluster(m.ordinal) != planned.ToCluster {
@@ -55,45 +57,23 @@ func (h *Handover) runClusterMove(ctx context.Context, planned plan.KeyHandover,
 	return step.Result{Message: displayName + " runs in cluster " + planned.ToCluster}, nil
 }
 
-// finish continues the move of an earlier run.
-func (m clusterMove) finish(ctx context.Context, current workload.NodeState) error {
-	if pending := m.PendingTransition(m.ordinal); pending.MinSigningHeight == 0 && gate.OldPodStillExists(current, pending) {
-		return m.DropTransition(ctx, m.ordinal) // cancel: the old pod still signs, and no user is present to supply the key
-	}
-	_, err := m.runStages(ctx, defaultReleaseTimeout)
-	return err
+// drive runs the remaining stages of a move that this run has checked.
+func (m clusterMove) drive(ctx context.Context, releaseTimeout step.WaitLimit) error {
+	defer m.session.RequireOnlyClustersOf(roster.Ordinals{m.ordinal})()
+	handlers := m.handlers(releaseTimeout)
+	handlers[transition.ReleaseKey] = restart.ForEach(func(ctx context.Context, _ int) error { return m.releaseSourceKey(ctx, releaseTimeout) })
+	return m.Drive(ctx, roster.Ordinals{m.ordinal}, transition.Recorded, handlers)
 }
 
-// runStages runs the remaining stages, and returns the message for the user.
-func (m clusterMove) runStages(ctx context.Context, releaseTimeout step.WaitLimit) (message remedy.Advice, err error) {
-	// Require only this validator's cluster to be reachable until the function returns.
-	defer m.session.RequireOnlyClustersOf(roster.Ordinals{m.ordinal})()
-	pending := m.PendingTransition(m.ordinal)
-	if pending.MinSigningHeight == 0 {
-		err = m.releaseSourceKey(ctx, releaseTimeout)
+// switchCluster stops the source's chain node, and lets the destination's node sign.
+func (m clusterMove) switchCluster(ctx context.Context, releaseTimeout step.WaitLimit) (sourceStopped bool, _ error) {
+	if err := writeClusterToSpec(ctx, m.session, m.ordinal); err != nil {
+		return false, err
 	}
-	if err == nil {
-		err = writeClusterToSpec(ctx, m.session, m.ordinal)
+	if m.PendingTransition(m.ordinal).RemoteSigner {
+		return m.switchNodes(ctx)
 	}
-	var sourceStopped bool
-	switch {
-	case err != nil:
-		// The error is returned below.
-	case pending.RemoteSigner:
-		sourceStopped, err = m.switchNodes(ctx)
-	default:
-		sourceStopped = m.fenceKeylessSource(ctx)
-		err = m.startDestinationWithKey(ctx, releaseTimeout)
-	}
-	if err == nil {
-		err = m.verifySigning(ctx)
-	}
-	if err != nil {
-		return remedy.None, err
-	}
-	message = m.successMessage(pending, sourceStopped)
-	m.session.RecordEvent(ctx, network.EventNormal, v1alpha1.EventHandedOver, message.String())
-	return message, nil
+	return m.fenceKeylessSource(ctx), m.startDestinationWithKey(ctx, releaseTimeout)
 }
 
 // successMessage describes the finished move, and tells the user what remains to be done.
@@ -116,11 +96,16 @@ func (m clusterMove) successMessage(finished *v1alpha1.Transition, sourceStopped
 
 // verifySigning completes the move once the validator signs. If the validator does not sign, VerifyOrRollBack records
 // advice that suits an ordinary restart. verifySigning then replaces it with advice for a move.
-func (m clusterMove) verifySigning(ctx context.Context) error {
+func (m clusterMove) verifySigning(ctx context.Context, sourceStopped bool) error {
+	move := m.PendingTransition(m.ordinal)
 	err := m.VerifyOrRollBack(ctx, roster.Ordinals{m.ordinal}, nil)
 	if pending := m.PendingTransition(m.ordinal); err != nil && pending != nil && pending.Stalled != "" {
 		return m.needsUser(err, remedy.New("if the chain data is damaged, run %s; otherwise %s",
 			remedy.Resync(m.session.Layout.Name(m.ordinal)), remedy.FixNode.WithText("fix its pod in cluster %s", pending.ToCluster)))
+	}
+	if err == nil {
+		m.moveResult = m.successMessage(move, sourceStopped)
+		m.session.RecordEvent(ctx, network.EventNormal, v1alpha1.EventHandedOver, m.moveResult.String())
 	}
 	return err
 }

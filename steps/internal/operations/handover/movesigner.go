@@ -93,7 +93,7 @@ func (m clusterMove) rollBack(ctx context.Context, cause error) error {
 	if err := m.recordTransition(ctx, reversal); err != nil {
 		return err
 	}
-	if _, err := m.runStages(ctx, defaultReleaseTimeout); err != nil {
+	if err := m.drive(ctx, defaultReleaseTimeout); err != nil {
 		return err
 	}
 	return fault.New(fault.TimedOut, "the move of %s to cluster %s %w", m.session.Layout.DisplayName(m.ordinal), pending.ToCluster, restart.ErrRolledBack).

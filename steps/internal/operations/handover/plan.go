@@ -18,8 +18,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/internal/step/precondition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
-	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
 	"github.com/rollcall-dev/rollcall/steps/internal/planning"
+	"github.com/rollcall-dev/rollcall/steps/internal/upgradeguard"
 )
 
 // This file checks and plans a handover, the move of a validator's consensus key to another signer. The previous signer
@@ -154,7 +154,7 @@ func checkRestartWithoutKey(ctx context.Context, s *step.Session, observed *cens
 	if err := checkKeyWillStayRemoved(ctx, s, ordinal); err != nil {
 		return err
 	}
-	if err := upgrade.CheckKeyRestart(ctx, s, observed, ordinal); err != nil || !observed.OutageWouldCostSignatures(*observed.Get(ordinal)) {
+	if err := upgradeguard.CheckKeyRestart(ctx, s, observed, ordinal); err != nil || !observed.OutageWouldCostSignatures(*observed.Get(ordinal)) {
 		return err
 	}
 	s.ReadMesh(ctx, observed)

@@ -20,10 +20,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step/precondition"
 	"github.com/rollcall-dev/rollcall/internal/transition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
-	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
 	"github.com/rollcall-dev/rollcall/steps/internal/planning"
 	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
+	"github.com/rollcall-dev/rollcall/steps/internal/upgradeguard"
 )
 
 // This file checks and plans the move of a validator to another of the network's Kubernetes clusters. A move is
@@ -188,7 +188,7 @@ func checkSource(ctx context.Context, s *step.Session, observed *census.Census, 
 		return err
 	}
 	if gate.OldPodStillExists(source, next) { // the pod has yet to be restarted
-		if err := upgrade.CheckKeyRestart(ctx, s, observed, ordinal); err != nil {
+		if err := upgradeguard.CheckKeyRestart(ctx, s, observed, ordinal); err != nil {
 			return err
 		}
 	}

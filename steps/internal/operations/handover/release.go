@@ -205,46 +205,43 @@ func (h *Handover) restartWithKey(ctx context.Context, ordinal int) error {
 	return h.Stop(ctx, gate.StopRequest{Purpose: precondition.KeyChange, Nodes: roster.Ordinals{ordinal}})
 }
 
-// verifyNewSigner waits until the new signer signs, and completes the handover.
-func (h *Handover) verifyNewSigner(ctx context.Context, ordinal int) error {
+// awaitNewSigner waits until a remote signer has signed, if the handover has one.
+func (h *Handover) awaitNewSigner(ctx context.Context, ordinal int) error {
 	pending, displayName, ordinals := h.PendingTransition(ordinal), h.session.Layout.DisplayName(ordinal), roster.Ordinals{ordinal}
-	if pending.RemoteSigner {
-		instructions := fmt.Sprintf("%s to sign: give its new signer the key and the signing state %s, and start it",
-			displayName, signingState(pending.MinSigningHeight))
-		var lastWarning string
-		err := h.AwaitUserAction(ctx, ordinal, instructions, func(ctx context.Context, podActions *gate.PodActions) (step.PollResult, error) {
-			observed, err := h.TakeCensus(ctx, ordinal)
-			if err != nil {
-				return step.PollResult{}, err
-			}
-			validator := observed.Get(ordinal)
-			replaced := validator.Pod != nil && string(validator.Pod.UID) != pending.Pod
-			if replaced && validator.Node != nil && !validator.Node.MightUseKey(pending.ToKey) {
-				return step.PollResult{}, step.NeedsUser(ordinals, fault.New(fault.Refused, "the new signer of %s has a different key: %s instead of %s",
-					displayName, validator.Node.Address, pending.ToKey).
-					WithAdvice("give the signer this validator's key, then run: %s", remedy.Handover(h.session.Layout.Name(ordinal))))
-			}
-			synced, _ := observed.IsSynced(validator)
-			if failure := h.CheckNoUpgradeMissed(ctx, observed, ordinal); failure != nil {
-				return step.Failed(failure), nil
-			}
-			// A validator outside the consensus set cannot sign, so it suffices that its node is synced.
-			if observed.SigningStreakAbove(pending.ToKey, pending.MinSigningHeight) > 0 || (validator.SetEntry == nil && synced) {
-				return step.Done(), nil
-			}
-			// A chain node exits while its signer is not connected, so its pod might be in a long CrashLoopBackOff by
-			// now.
-			h.ResetBackOff(ctx, observed, ordinal, podActions, func(warning remedy.Advice) {
-				if warning.String() != lastWarning {
-					lastWarning = warning.String()
-					h.session.Warn(warning)
-				}
-			})
-			return step.PollResult{}, nil
-		})
-		if err != nil {
-			return err
-		}
+	if !pending.RemoteSigner {
+		return nil
 	}
-	return h.VerifyOrRollBack(ctx, ordinals, nil)
+	instructions := fmt.Sprintf("%s to sign: give its new signer the key and the signing state %s, and start it",
+		displayName, signingState(pending.MinSigningHeight))
+	var lastWarning string
+	return h.AwaitUserAction(ctx, ordinal, instructions, func(ctx context.Context, podActions *gate.PodActions) (step.PollResult, error) {
+		observed, err := h.TakeCensus(ctx, ordinal)
+		if err != nil {
+			return step.PollResult{}, err
+		}
+		validator := observed.Get(ordinal)
+		replaced := validator.Pod != nil && string(validator.Pod.UID) != pending.Pod
+		if replaced && validator.Node != nil && !validator.Node.MightUseKey(pending.ToKey) {
+			return step.PollResult{}, step.NeedsUser(ordinals, fault.New(fault.Refused, "the new signer of %s has a different key: %s instead of %s",
+				displayName, validator.Node.Address, pending.ToKey).
+				WithAdvice("give the signer this validator's key, then run: %s", remedy.Handover(h.session.Layout.Name(ordinal))))
+		}
+		synced, _ := observed.IsSynced(validator)
+		if failure := h.CheckNoUpgradeMissed(ctx, observed, ordinal); failure != nil {
+			return step.Failed(failure), nil
+		}
+		// A validator outside the consensus set cannot sign, so it suffices that its node is synced.
+		if observed.SigningStreakAbove(pending.ToKey, pending.MinSigningHeight) > 0 || (validator.SetEntry == nil && synced) {
+			return step.Done(), nil
+		}
+		// A chain node exits while its signer is not connected, so its pod might be in a long CrashLoopBackOff by
+		// now.
+		h.ResetBackOff(ctx, observed, ordinal, podActions, func(warning remedy.Advice) {
+			if warning.String() != lastWarning {
+				lastWarning = warning.String()
+				h.session.Warn(warning)
+			}
+		})
+		return step.PollResult{}, nil
+	})
 }

@@ -10,7 +10,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/transition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 	"github.com/rollcall-dev/rollcall/steps/internal/steptest"
@@ -62,7 +64,8 @@ func TestWhichPodInBackOffIsReplacedForTheNewSigner(t *testing.T) {
 			c.change(f)
 			s, patience := f.Session(t, "validator-0"), steptest.DefaultTimeouts
 			patience.ReadyTimeout = 20 * patience.ReadyPoll
-			err := New(s, restart.New(s, patience)).verifyNewSigner(t.Context(), 0)
+			runner := restart.New(s, patience)
+			err := runner.Drive(t.Context(), roster.Ordinals{0}, transition.KeyFree, Handlers(s, runner))
 			if c.replaced {
 				require.NoError(t, err)
 				require.Equal(t, []string{"0 " + steptest.Revision}, f.DeletedPods)

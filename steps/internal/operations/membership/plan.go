@@ -23,9 +23,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/recovery"
-	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
 	"github.com/rollcall-dev/rollcall/steps/internal/planning"
 	"github.com/rollcall-dev/rollcall/steps/internal/staking"
+	"github.com/rollcall-dev/rollcall/steps/internal/upgradeguard"
 )
 
 // Plan plans an operation that changes which validators the network has: scale-up, scale-down, remove or replace.
@@ -139,7 +139,7 @@ func checkPodChangesAllowed(ctx context.Context, s *step.Session, workloads *wor
 func checkPlan(ctx context.Context, s *step.Session, observed *census.Census, scalePlan *plan.Plan, powerPerStake int64) error {
 	// Refuse changes shortly before a chain upgrade. A halted chain is exempt, because it must get its missing pods.
 	if len(scalePlan.Changes) > 0 && !observed.IsHalted() {
-		if _, err := upgrade.RequireNoImminentUpgrade(ctx, s, observed); err != nil {
+		if _, err := upgradeguard.RequireNoImminentUpgrade(ctx, s, observed); err != nil {
 			return err
 		}
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/internal/transition"
-	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
+	"github.com/rollcall-dev/rollcall/steps/internal/haltrestart"
 )
 
 // followersToRestart returns the followers that a recovery restarts together with the validators. It also returns a
@@ -53,7 +53,7 @@ func checkFollowerRestartable(ctx context.Context, session *step.Session, nodeSt
 	// that is known to work, the base. bases maps the current template's revision to that base.
 	bases := map[string]string{nodeState.TemplateRevision: rollout.NewPlanner(session.Network, nodeStates).BaseForImage(ordinal, image)}
 	return cmp.Or(restartcheck.CheckDeletionCanFinish(nodeState.Pod, session.Now()), plan.CheckRecovery(session.Network, nodeStates, nodes, image),
-		session.RestartChecker(nodeStates).RequireRestartable(ctx, upgrade.RestartsToCheck(session, nodeStates, nodes, image, bases)...))
+		session.RestartChecker(nodeStates).RequireRestartable(ctx, haltrestart.RestartsToCheck(session, nodeStates, nodes, image, bases)...))
 }
 
 // verifyBatch waits until the restarted nodes work. If a node does not work, its restart is marked as stalled in the

@@ -61,18 +61,9 @@ func StartMissingValidators(ctx context.Context, session *step.Session, timeouts
 		return err
 	}
 	rec.session.RecordEvent(ctx, network.EventNormal, v1alpha1.EventScaled, "the chain is halted; started the missing members "+rec.JoinNames(started))
-	podWatcher := gate.NewVerifier(rec.session, rec.Timeouts)
-	return rec.session.Wait(ctx, "a synced node", rec.StartTimeout(), rec.Timeouts.ReadyPoll,
-		gate.WithPodActions(session, func(ctx context.Context, podActions *gate.PodActions) (step.PollResult, error) {
-			nodeStates, err := rec.session.Workload.List(ctx)
-			if err != nil {
-				return step.PollResult{}, err
-			}
-			podActions.StartDelayedPodsOf = nodeStates
-			if startErr := podWatcher.CheckPods(ctx, nodeStates, started); startErr != nil {
-				return step.Failed(startErr), nil
-			}
-			_, err = rec.TakeCensus(ctx)
-			return step.Done().WithProgress(podWatcher.IsStartProgressing(started)), err
-		}))
+	return rec.AwaitStart(ctx, "a synced node", gate.NewVerifier(session, timeouts), started, timeouts.ReadyPoll,
+		func(ctx context.Context, _ *step.BlockMonitor, _ *workload.NodeStates) (step.PollResult, error) {
+			_, err := rec.TakeCensus(ctx)
+			return step.Done(), err
+		})
 }

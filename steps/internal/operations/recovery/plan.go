@@ -23,8 +23,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/internal/step/precondition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+	"github.com/rollcall-dev/rollcall/steps/internal/haltrestart"
 	"github.com/rollcall-dev/rollcall/steps/internal/imagepull"
-	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
 	"github.com/rollcall-dev/rollcall/steps/internal/planning"
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
@@ -91,7 +91,7 @@ func checkRecovery(
 			return nil, err
 		}
 	}
-	bases, err := upgrade.BaseRevisions(ctx, session, nodeStates, ordinals, image, upgrade.PhaseAtHalt)
+	bases, err := haltrestart.BaseRevisions(ctx, session, nodeStates, ordinals, image, haltrestart.AtHalt)
 	if err != nil {
 		return nil, err
 	}
@@ -112,7 +112,7 @@ func checkRecovery(
 		})
 		return nil, fault.New(fault.Refused, "%s", finding.Message).WithAdvice("%s", advice)
 	}
-	restarts := upgrade.RestartsToCheck(session, nodeStates, ordinals, image, bases)
+	restarts := haltrestart.RestartsToCheck(session, nodeStates, ordinals, image, bases)
 	if err := gate.CheckPlannedRestarts(ctx, session, nodeStates, precondition.Recovery, restarts, batch); err != nil {
 		return nil, err
 	}
@@ -121,7 +121,7 @@ func checkRecovery(
 	if session.HasRunPermissions() {
 		err = workload.DryRunCreateBlockedPods(ctx, session.Clients, nodeStates)
 	}
-	warnings = append(warnings, upgrade.RevertedTemplateWarnings(nodeStates, bases, image)...)
+	warnings = append(warnings, haltrestart.RevertedTemplateWarnings(nodeStates, bases, image)...)
 	if image != "" {
 		warnings = append(warnings, plan.CosmovisorWarnings(nodeStates, ordinals)...)
 	}

@@ -9,7 +9,6 @@ import (
 	"strconv"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
-
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
@@ -17,7 +16,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
+	"github.com/rollcall-dev/rollcall/steps/internal/haltrestart"
 	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
@@ -54,7 +53,7 @@ func Run(ctx context.Context, session *step.Session, timeouts readiness.Timeouts
 		err = Verify(ctx, session, recoveryPlan.Recovery.Image)
 	}
 	if err == nil {
-		err = upgrade.AddSecondPeerPath(ctx, session, rec.Runner)
+		err = haltrestart.AddSecondPeerPath(ctx, session, rec.Runner)
 	}
 	if err != nil {
 		return step.Result{}, err

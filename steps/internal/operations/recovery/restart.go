@@ -1,7 +1,6 @@
 package recovery
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -24,7 +23,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step/precondition"
 	"github.com/rollcall-dev/rollcall/internal/transition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
-	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
+	"github.com/rollcall-dev/rollcall/steps/internal/haltrestart"
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
@@ -108,8 +107,15 @@ func (r *recovery) recordAndRestart(ctx context.Context, nodeStates *workload.No
 	if err := r.BeginTransitions(ctx, batch); err != nil {
 		return err
 	}
-	const haltProven = true
-	return r.restart(ctx, ordinals, haltProven)
+	return r.Drive(ctx, ordinals, transition.Recorded, restart.Handlers{
+		transition.Stop: func(ctx context.Context, nodes roster.Ordinals) (roster.Ordinals, error) {
+			const haltProven = true
+			return r.stopPods(ctx, nodes, haltProven)
+		},
+		transition.Prove: func(ctx context.Context, nodes roster.Ordinals) (roster.Ordinals, error) {
+			return nil, r.verifyBatch(ctx, nodes)
+		},
+	})
 }
 
 // takeBaselines records each node's height and a block hash before the restart, so that a loss of chain data can be
@@ -143,45 +149,51 @@ func (r *recovery) stallOnDataLossOrRefusal(batch roster.Ordinals, cause error) 
 	return cause
 }
 
-// Finish continues the recovery of an earlier run.
-func Finish(ctx context.Context, session *step.Session, runner *restart.Runner, batch roster.Ordinals, nodeStates *workload.NodeStates) error {
-	if err := (&recovery{runner, session}).resume(ctx, batch, nodeStates); err != nil || len(network.NodesInTransition(session.Network)) > 0 {
-		return err
-	}
-	if err := runner.KeepRevisionsOnEviction(ctx); err != nil {
-		return err
-	}
-	return upgrade.AddSecondPeerPath(ctx, session, runner)
+// Handlers returns the actions that continue the recovery of an earlier run.
+func Handlers(session *step.Session, runner *restart.Runner) restart.Handlers {
+	r := &recovery{runner, session}
+	return restart.Handlers{transition.Stop: r.proveHaltAndStop, transition.Prove: r.proveResumed}
 }
 
-// resume proves the halt again before it replaces a pod, because the earlier run's proof is out of date.
-func (r *recovery) resume(ctx context.Context, batch roster.Ordinals, nodeStates *workload.NodeStates) error {
-	needsNewPod := func(o int) bool {
-		return !nodeStates.ByOrdinal[o].ExpectsPod || gate.NeedsPodReplacement(nodeStates.ByOrdinal[o], r.PendingTransition(o))
-	}
-	if r.hasWrittenTemplates(batch) && !slices.ContainsFunc(batch, needsNewPod) {
-		// The transitions' Height is 0 if no node responded during the halt. Use the current height, because the
-		// restart is proven only by blocks above a known height.
-		if observed := r.LastCensus; observed != nil && r.PendingTransition(batch[0]).Height == 0 {
-			if err := r.EditTransitions(ctx, batch, func(record *v1alpha1.Transition) { record.Height = observed.Height }); err != nil {
-				return err
-			}
-		}
-		return r.verifyBatch(ctx, batch)
-	}
+// proveHaltAndStop proves the halt again before it replaces a pod, because the earlier run's proof is out of date.
+func (r *recovery) proveHaltAndStop(ctx context.Context, batch roster.Ordinals) (stopped roster.Ordinals, _ error) {
 	height, err := r.proveHalt(ctx)
-	if errors.Is(err, errNotHalted) {
-		const haltProven = false
-		return r.restart(ctx, batch, haltProven)
-	}
+	haltProven := !errors.Is(err, errNotHalted)
 	if err == nil {
 		err = r.EditTransitions(ctx, batch, func(record *v1alpha1.Transition) { record.Height = max(record.Height, height) })
 	}
-	if err != nil {
+	if err != nil && haltProven {
+		return nil, err
+	}
+	if stopped, err = r.stopPods(ctx, batch, haltProven); err == nil && len(stopped) == 0 {
+		err = r.settle(ctx)
+	}
+	return stopped, err
+}
+
+func (r *recovery) proveResumed(ctx context.Context, batch roster.Ordinals) (roster.Ordinals, error) {
+	// The transitions' Height is 0 if no node responded during the halt. Use the current height, because the
+	// restart is proven only by blocks above a known height.
+	if observed := r.LastCensus; observed != nil && r.PendingTransition(batch[0]).Height == 0 {
+		if err := r.EditTransitions(ctx, batch, func(record *v1alpha1.Transition) { record.Height = observed.Height }); err != nil {
+			return nil, err
+		}
+	}
+	if err := r.verifyBatch(ctx, batch); err != nil {
+		return nil, err
+	}
+	return nil, r.settle(ctx)
+}
+
+// settle does what follows the last restart of an earlier run's recovery.
+func (r *recovery) settle(ctx context.Context) error {
+	if len(network.NodesInTransition(r.session.Network)) > 0 {
+		return nil
+	}
+	if err := r.KeepRevisionsOnEviction(ctx); err != nil {
 		return err
 	}
-	const haltProven = true
-	return r.restart(ctx, batch, haltProven)
+	return haltrestart.AddSecondPeerPath(ctx, r.session, r.Runner)
 }
 
 // hasWrittenTemplates reports whether the recovery has already written its pod templates.
@@ -189,23 +201,23 @@ func (r *recovery) hasWrittenTemplates(batch roster.Ordinals) bool {
 	return slices.ContainsFunc(batch, func(o int) bool { return r.PendingTransition(o).ToRevision != "" })
 }
 
-// restart replaces the pods of the batch, and waits for the validators to sign. haltProven is true if the chain has
-// just been proven to be halted.
-func (r *recovery) restart(ctx context.Context, batch roster.Ordinals, haltProven bool) (err error) {
+// stopPods replaces the pods of the batch, and returns the nodes to prove. haltProven is true if the chain has just been
+// proven to be halted.
+func (r *recovery) stopPods(ctx context.Context, batch roster.Ordinals, haltProven bool) (stopped roster.Ordinals, err error) {
 	if haltProven {
 		if err := r.writeTemplates(ctx, batch); err != nil {
-			return err
+			return nil, err
 		}
 	}
 	nodeStates, err := r.PauseRollouts(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	haltProven = haltProven && !r.isAnyNodeAbove(ctx, batch, r.PendingTransition(batch[0]).Height)
 	if !haltProven {
 		batch, err = r.skipRunningValidators(ctx, batch)
 		if err != nil || len(batch) == 0 {
-			return err
+			return nil, err
 		}
 	}
 	r.session.Log.Info("restarting " + r.JoinNames(batch))
@@ -222,7 +234,7 @@ func (r *recovery) restart(ctx context.Context, batch roster.Ordinals, haltProve
 	if refusal != nil {
 		refused := gate.RefusalsIn(refusal).Nodes()
 		if len(refused) == 0 || fault.HasCode(refusal, fault.Transient) {
-			return r.stallOnDataLossOrRefusal(batch, refusal)
+			return nil, r.stallOnDataLossOrRefusal(batch, refusal)
 		}
 		// The advice must name the recover command rather than say "run the command again", because a run of any other
 		// command might be finishing this recovery.
@@ -230,7 +242,7 @@ func (r *recovery) restart(ctx context.Context, batch roster.Ordinals, haltProve
 		refusal = fault.MapAdvice(refusal, func(advice remedy.Advice) remedy.Advice { return advice.WithRepeatCommand(recoverCommand) })
 		if plan.HaveThirdOfPower(r.session.Network, refused, r.session.DesiredValidators) {
 			// Without the refused nodes there is no quorum, so no restart can be proven.
-			return step.NeedsUser(batch, refusal)
+			return nil, step.NeedsUser(batch, refusal)
 		}
 		// Mark the refused nodes as stalled in the status now, because the run continues with the other nodes, and
 		// might return their error instead.
@@ -239,10 +251,10 @@ func (r *recovery) restart(ctx context.Context, batch roster.Ordinals, haltProve
 	}
 	if haltProven { // missing pods start last, so that they cannot resume the chain before the other pods are stopped
 		if _, err := r.startMissingPods(ctx, plan.MissingPods); err != nil {
-			return err
+			return nil, err
 		}
 	}
-	return cmp.Or(r.verifyBatch(ctx, batch), refusal)
+	return batch, refusal
 }
 
 // writeTemplates writes the pod templates, prevents the StatefulSets from recreating pods with the previous revision, and
@@ -260,7 +272,7 @@ func (r *recovery) writeTemplates(ctx context.Context, batch roster.Ordinals) er
 	// A pod template might have undeployed changes that the recovery must leave out. Bases maps each such template to
 	// the earlier, working revision that gets the image instead.
 	deployment := rollout.ImageDeployment{Image: record.Image, HaltedNodes: batch}
-	if deployment.Bases, err = upgrade.BaseRevisions(ctx, r.session, nodeStates, batch, record.Image, upgrade.PhaseAtHalt); err != nil {
+	if deployment.Bases, err = haltrestart.BaseRevisions(ctx, r.session, nodeStates, batch, record.Image, haltrestart.AtHalt); err != nil {
 		return err
 	}
 	// Workloads that are scaled to zero get the image too, because a later scale-up needs it.

@@ -13,9 +13,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
-	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
 	"github.com/rollcall-dev/rollcall/steps/internal/planning"
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
+	"github.com/rollcall-dev/rollcall/steps/internal/upgradeguard"
 )
 
 // Plan checks and plans the replacement of one validator's chain data. confirmed is the user's consent to the deletion
@@ -65,7 +65,7 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, source So
 		resyncPlan.MissableBlocks = max(0, blocksLeft)
 	}
 	// Refuse a resync shortly before a chain upgrade.
-	_, err = upgrade.RequireNoImminentUpgrade(ctx, s, observed)
+	_, err = upgradeguard.RequireNoImminentUpgrade(ctx, s, observed)
 	if err == nil {
 		// If the chain needs this validator for its quorum, the resync is allowed only if the user accepts a pause of
 		// the chain.

@@ -62,50 +62,36 @@ func isFinal(ctx context.Context, cause error) bool {
 	return !interrupted && (cause == nil || final)
 }
 
-// replaceData continues a validator's recorded resync until the validator signs again. For a validator outside the
-// consensus set, it suffices that the node is synced.
-func (rs *resyncer) replaceData(ctx context.Context, ordinal int) error {
-	// Require only this validator's Kubernetes cluster to be reachable until the function returns.
-	defer rs.session.RequireOnlyClustersOf(roster.Ordinals{ordinal})()
+// replaceData continues a recorded resync until the node has synced with new data. If the node has returned to its previous data
+// instead, revertErr says why.
+func (rs *resyncer) replaceData(ctx context.Context, ordinal int) (revertErr, err error) {
 	replacer := rs.replacerOf(ordinal)
 	cause := rs.tryNewData(ctx, replacer, ordinal)
-	var revertErr needsRevertError
-	if ctx.Err() == nil && errors.As(cause, &revertErr) {
-		cause = rs.revertData(ctx, replacer, ordinal, revertErr.error)
+	var needsRevert needsRevertError
+	if ctx.Err() == nil && errors.As(cause, &needsRevert) {
+		cause = rs.revertData(ctx, replacer, ordinal, needsRevert.error)
 	}
 	if !isFinal(ctx, cause) {
-		return cause
+		return nil, cause
 	}
+
 	// Remove the request. Suppose that it stayed, and that the pod got an empty volume weeks later. The request would
 	// be carried out again. It contains the height above which the validator may sign, and that height would be far too
 	// low by then to prevent a double signature.
 	if err := replacer.removeRequest(ctx); err != nil {
-		return errors.Join(err, cause)
+		return nil, errors.Join(err, cause)
 	}
 	displayName := rs.session.Layout.DisplayName(ordinal)
 	switch {
 	case cause == nil:
 		rs.session.RecordEvent(ctx, network.EventNormal, v1alpha1.EventResynced, displayName+" has synced with new chain data")
-		const hasNewData = true
-		return rs.verifySigning(ctx, ordinal, hasNewData)
+		return nil, nil
 	case !errors.As(cause, new(dataIntactError)): // neither the new nor the previous data works, so the user must step in
-		return step.NeedsUser(roster.Ordinals{ordinal}, fault.New(fault.CodeOf(cause), "the resync of %s failed", displayName).Wrap(cause).
+		return nil, step.NeedsUser(roster.Ordinals{ordinal}, fault.New(fault.CodeOf(cause), "the resync of %s failed", displayName).Wrap(cause).
 			WithAdvice("%s, then run: %s", remedy.FixNode.WithText("fix the cause"), remedy.Resync(rs.session.Layout.Name(ordinal))))
 	}
-	// The resync has failed, but the node has its previous data.
+
 	rs.session.RecordEvent(ctx, network.EventWarning, v1alpha1.EventResyncRefused, displayName+" keeps its chain data: "+step.ErrorLine(cause))
-	var err error
-	// Wait until the validator signs again, but only if its previous data was thought to work when the resync began.
-	// Only such a resync has a JailHeight (the deadline for avoiding a jailing), or pauses the chain.
-	if pending := rs.PendingTransition(ordinal); pending.JailHeight > 0 || pending.Pause {
-		err = rs.awaitPlannedRevision(ctx, ordinal)
-		if err == nil {
-			const hasNewData = false
-			err = rs.verifySigning(ctx, ordinal, hasNewData)
-		}
-	} else {
-		err = rs.DropTransition(ctx, ordinal)
-	}
 	rolledBack := fault.New(fault.CodeOf(cause), "the resync of %s %w, and the node has its previous chain data",
 		displayName, restart.ErrRolledBack).
 		Because("%w", cause)
@@ -113,7 +99,12 @@ func (rs *resyncer) replaceData(ctx context.Context, ordinal int) error {
 		rolledBack = rolledBack.WithAdvice("%s, or use another source: %s",
 			remedy.FixNode.WithText("fix the cause"), remedy.Resync(rs.session.Layout.Name(ordinal)).WithParameter(operation.ParamSnapshot, "URL"))
 	}
-	return errors.Join(err, rolledBack)
+	// The previous data is proven only if it was thought to work when the resync began. Only such a resync has a JailHeight,
+	// or pauses the chain.
+	if pending := rs.PendingTransition(ordinal); pending.JailHeight > 0 || pending.Pause {
+		return rolledBack, rs.awaitPlannedRevision(ctx, ordinal)
+	}
+	return rolledBack, rs.DropTransition(ctx, ordinal)
 }
 
 // tryNewData installs the new data, unless an earlier run has, and returns nil when the node has synced with it.
@@ -194,15 +185,28 @@ func (rs *resyncer) replacerOf(ordinal int) dataReplacer {
 	return &wrapperReplacer{rs, ordinal}
 }
 
-// Finish continues the resync of an earlier run. If that run has not deleted the pod yet, and the pod is ready, Finish
-// cancels the resync instead. The earlier run's quorum check is out of date, so the pod must not be stopped on its
-// basis. Resyncs run one at a time, so batch holds one ordinal.
-func Finish(ctx context.Context, s *step.Session, runner *restart.Runner, batch roster.Ordinals, workloads *workload.NodeStates) error {
-	rs, ordinal := &resyncer{Runner: runner, session: s}, batch[0]
-	current, pending := workloads.ByOrdinal[ordinal], runner.PendingTransition(ordinal)
-	if hasBegun(current, pending) || !workload.IsReady(current.Pod) {
-		return rs.replaceData(ctx, ordinal)
+// Handlers returns the actions of a resync.
+func Handlers(s *step.Session, runner *restart.Runner) restart.Handlers {
+	return (&resyncer{Runner: runner, session: s}).handlers()
+}
+
+func (rs *resyncer) handlers() restart.Handlers {
+	var revertErr error // why the node has its previous data again
+	return restart.Handlers{
+		transition.Cancel: restart.ForEach(rs.cancel),
+		transition.ReplaceData: func(ctx context.Context, nodes roster.Ordinals) (_ roster.Ordinals, err error) {
+			if revertErr, err = rs.replaceData(ctx, nodes[0]); err != nil || rs.PendingTransition(nodes[0]) == nil {
+				return nil, errors.Join(err, revertErr)
+			}
+			return nodes, nil
+		},
+		transition.Prove: restart.ForEach(func(ctx context.Context, ordinal int) error {
+			return errors.Join(rs.verifySigning(ctx, ordinal, revertErr == nil), revertErr)
+		}),
 	}
+}
+
+func (rs *resyncer) cancel(ctx context.Context, ordinal int) error {
 	if err := rs.replacerOf(ordinal).removeRequest(ctx); err != nil {
 		return err
 	}

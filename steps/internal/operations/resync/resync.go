@@ -12,6 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/internal/step/precondition"
+	"github.com/rollcall-dev/rollcall/internal/transition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/unjail"
 	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
@@ -95,5 +96,6 @@ func startOrContinue(ctx context.Context, rs *resyncer, ordinal int, source Sour
 	if err != nil {
 		return err
 	}
-	return rs.replaceData(ctx, ordinal)
+	defer rs.session.RequireOnlyClustersOf(roster.Ordinals{ordinal})()
+	return rs.Drive(ctx, roster.Ordinals{ordinal}, transition.Recorded, rs.handlers())
 }

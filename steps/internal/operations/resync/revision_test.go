@@ -30,13 +30,13 @@ func TestWhichTemplateANodeGetsThatHasMissedAnUpgrade(t *testing.T) {
 			rs := &resyncer{Runner: restart.New(s, steptest.DefaultTimeouts), session: s}
 			found, err := rs.TakeCensus(t.Context())
 			require.NoError(t, err)
-			transition, err := rs.planRevision(t.Context(), found, *found.Get(0))
+			planned, err := rs.planRestart(t.Context(), found, *found.Get(0))
 			if c.refusal != "" {
 				require.ErrorContains(t, err, c.refusal)
 				return
 			}
 			require.NoError(t, err)
-			require.Equal(t, "next", transition.ToRevision)
+			require.Equal(t, "next", planned.ToRevision)
 		})
 	}
 }

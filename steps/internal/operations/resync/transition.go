@@ -35,22 +35,13 @@ import (
 // this run only has to continue that resync.
 func (rs *resyncer) isAlreadyInProgress(ordinal int, current workload.NodeState, request v1alpha1.ResyncRequest) bool {
 	pending := rs.PendingTransition(ordinal)
-	inProgress := transition.TraitsOf(pending).ReplacesData && pending.Stalled == "" && hasBegun(current, pending)
+	inProgress := transition.TraitsOf(pending).ReplacesData && pending.Stalled == "" &&
+		transition.PhaseOf(pending, rs.Observe(ordinal, current)) != transition.Recorded
 	if !inProgress {
 		return false
 	}
 	sameSource := pending.Resync.From == request.From && (pending.Resync.Snapshot == request.Snapshot || request.From != "")
 	return sameSource && pending.Resync.SHA256 == request.SHA256 && pending.Resync.KeepOld == request.KeepOld
-}
-
-// hasBegun reports whether a resync has stopped its validator. The Transition names the pod to stop, so the resync has
-// begun if that pod is gone.
-//
-// That test is not enough in the later stages. To restore or delete the previous data, the resync must stop the new pod
-// too, so the Transition then names a pod that still exists. The fields Replaced and Conclusion identify those stages.
-func hasBegun(current workload.NodeState, pending *v1alpha1.Transition) bool {
-	stopped := !gate.OldPodStillExists(current, pending) || !current.ExpectsPod
-	return stopped || pending.Resync.Replaced || pending.Resync.Conclusion != ""
 }
 
 // blocksUntilJail returns how many blocks a validator may miss before it is jailed. It returns -1, for no limit, on a
@@ -70,7 +61,7 @@ func (rs *resyncer) planTransition(
 	if err := rs.checkNoConflictingWork(observed, validator.Ordinal); err != nil {
 		return nil, err
 	}
-	planned, err := rs.planRevision(ctx, observed, validator)
+	planned, err := rs.planRestart(ctx, observed, validator)
 	if err != nil {
 		return nil, err
 	}
@@ -122,21 +113,11 @@ func (rs *resyncer) checkNoConflictingWork(observed *census.Census, ordinal int)
 	return nil
 }
 
-// planRevision chooses the StatefulSet revision of the next pod. The pod keeps its revision, except in two cases, in
-// which it gets the current pod template:
-//   - Its binary predates a chain upgrade, and so cannot run on the new data.
-//   - The pod cannot start, and its StatefulSet can no longer create a pod of the same revision.
-func (rs *resyncer) planRevision(ctx context.Context, observed *census.Census, validator census.Validator) (*v1alpha1.Transition, error) {
+// planRestart plans and checks the restart of a resync.
+func (rs *resyncer) planRestart(ctx context.Context, observed *census.Census, validator census.Validator) (*v1alpha1.Transition, error) {
 	current := observed.NodeStates.ByOrdinal[validator.Ordinal]
 	if rollout.UpgradeThatOutdatesPod(rs.session.Network, current) == nil {
-		// If the StatefulSet can create only pods of the current template, the user is normally asked to deploy that
-		// template with a rolling restart first. For a crashing pod, that would not help: the new pod would fail on the
-		// damaged data too, and be rolled back.
-		canOnlyCreateCurrent := current.NextPodRevision == current.TemplateRevision && !current.CanCreateRevision(current.PodRevision)
-		useCurrentTemplate := canOnlyCreateCurrent && current.Pod != nil &&
-			(workload.IsCrashLooping(current.Pod) || workload.UnpullableImage(current.Pod) != "")
-		return gate.PlanRestart(ctx, rs.session, observed, validator,
-			gate.RestartOptions{UseCurrentTemplate: useCurrentTemplate, NoRollback: useCurrentTemplate, Purpose: precondition.Resync})
+		return gate.PlanRestart(ctx, rs.session, observed, validator, gate.RestartOptions{Purpose: precondition.Resync})
 	}
 	// The pod has missed an upgrade. It gets the current template and cannot be rolled back afterwards, so refuse a
 	// template with which a validator has already failed.
@@ -146,7 +127,8 @@ func (rs *resyncer) planRevision(ctx context.Context, observed *census.Census, v
 		return nil, err
 	}
 	planned := gate.NewTransition(v1alpha1.TransitionResync, observed.Height, current)
-	planned.ToRevision, planned.NoRollback = current.TemplateRevision, true
+	target := rs.RolloutPlanner(observed.NodeStates).RestartTarget(validator.Ordinal, rollout.RestartRequest{ReplacesData: true})
+	planned.ToRevision, planned.NoRollback = target.ToRevision, target.NoRollback
 	return planned, precondition.CheckAll(ctx, precondition.Subject{
 		Session: rs.session, Ordinal: validator.Ordinal, Purpose: precondition.Resync, Action: precondition.Replace, NodeStates: observed.NodeStates,
 		Revision: planned.ToRevision, PlannedTransition: planned,

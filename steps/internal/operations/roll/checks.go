@@ -21,8 +21,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
-	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
+	"github.com/rollcall-dev/rollcall/steps/internal/upgradeguard"
 )
 
 // This file has the checks that a rolling restart ("roll") must pass when it is planned.
@@ -36,7 +36,7 @@ func checkRestarts(
 	if len(remaining) == 0 {
 		return nil, nil
 	}
-	nextUpgrade, err := upgrade.RequireNoImminentUpgrade(ctx, session, observed)
+	nextUpgrade, err := upgradeguard.RequireNoImminentUpgrade(ctx, session, observed)
 	if fault.HasCode(err, fault.Refused) && len(haltChange.PodsToRestart) > 0 && nextUpgrade.Height == haltChange.Height {
 		err = nil // this roll sets the halt height of that upgrade, so it must run
 	}

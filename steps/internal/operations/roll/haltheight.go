@@ -16,7 +16,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
-	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
+	"github.com/rollcall-dev/rollcall/steps/internal/haltheight"
 )
 
 // This file has the extra checks for a rolling restart ("roll") that sets or removes halt-height for an upgrade without
@@ -127,7 +127,7 @@ func (r *roller) requireHaltHeightConfirmed(ctx context.Context, observed *censu
 		return !rollSpreadsHaltHeight && r.restartCount[ordinal] == 0
 	})
 	nodesIgnoringSetting, queryErrors := r.session.ConfirmHaltHeights(ctx, nodeStates, nodes)
-	if err := upgrade.RequireHaltHeightConfirmed(r.session.Network, nodeStates, height, nodesIgnoringSetting); err != nil {
+	if err := haltheight.RequireConfirmed(r.session.Network, nodeStates, height, nodesIgnoringSetting); err != nil {
 		return err
 	}
 	for _, ordinal := range nodes {

@@ -18,7 +18,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
-	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
+	"github.com/rollcall-dev/rollcall/steps/internal/haltheight"
 	"github.com/rollcall-dev/rollcall/steps/internal/planning"
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
@@ -56,7 +56,7 @@ func Plan(ctx context.Context, session *step.Session, opts planning.Options, req
 	if err != nil {
 		return step.Result{}, err
 	}
-	snapshot, haltChange, err := upgrade.SetHaltHeight(ctx, session, opts.Timeouts, snapshot)
+	snapshot, haltChange, err := haltheight.Set(ctx, session, opts.Timeouts, snapshot)
 	if err != nil {
 		return step.Result{}, err
 	}

@@ -18,8 +18,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/internal/step/precondition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
-	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
 	"github.com/rollcall-dev/rollcall/steps/internal/planning"
+	"github.com/rollcall-dev/rollcall/steps/internal/upgradeguard"
 )
 
 // Plan checks and plans the rotation of one validator's consensus key. The user has already put the new key into the
@@ -55,7 +55,7 @@ func Plan(ctx context.Context, s *step.Session) (step.Result, error) {
 	if err := cmp.Or(plan.RequireActiveKey(observed, ordinal, newAddress), checkHasPod(s, observed, ordinal, newAddress)); err != nil {
 		return step.Result{}, err
 	}
-	if err := upgrade.CheckKeyRestart(ctx, s, observed, ordinal); err != nil {
+	if err := upgradeguard.CheckKeyRestart(ctx, s, observed, ordinal); err != nil {
 		return step.Result{}, err
 	}
 	// With a remote signer, another chain node must observe the new signatures. The validator's own node cannot confirm

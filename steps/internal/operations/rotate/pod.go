@@ -9,6 +9,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/internal/step/precondition"
+	"github.com/rollcall-dev/rollcall/internal/transition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/roll"
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
@@ -23,9 +24,8 @@ func Restart(ctx context.Context, s *step.Session, runner *restart.Runner, recor
 	if runner.PendingTransition(ordinal) == nil {
 		_, err = runner.TakeCensus(ctx, ordinal)
 	} else {
-		rot := &rotation{Runner: runner, session: s}
 		restarts = 1
-		err = rot.restartPod(ctx, ordinal)
+		err = runner.Drive(ctx, roster.Ordinals{ordinal}, transition.KeyFree, Handlers(s, runner))
 	}
 	if err == nil {
 		err = plan.RequireUnjailed(runner.LastCensus, ordinal, "has changed")
@@ -39,8 +39,8 @@ func Restart(ctx context.Context, s *step.Session, runner *restart.Runner, recor
 	return roll.Result(restarts, runner), err
 }
 
-// restartPod restarts a validator after the chain has registered its new key, and waits until that key signs.
-func (rot *rotation) restartPod(ctx context.Context, ordinal int) error {
+// stopPod deletes a validator's pod after the chain has registered its new key.
+func (rot *rotation) stopPod(ctx context.Context, ordinal int) error {
 	pending, ordinals := rot.PendingTransition(ordinal), roster.Ordinals{ordinal}
 	secretAddress, _, err := precondition.ReadSecretKey(ctx, rot.session, ordinal)
 	if err == nil && secretAddress != pending.ToKey {
@@ -60,8 +60,5 @@ func (rot *rotation) restartPod(ctx context.Context, ordinal int) error {
 		rot.session.Log.Warn("the pod keeps its grace period", "validator", rot.session.LogID(ordinal), "error", err)
 	}
 	rot.session.Log.Info("restarting "+rot.JoinNames(ordinals), "key", pending.ToKey)
-	if err := rot.Stop(ctx, gate.StopRequest{Purpose: precondition.KeyChange, Nodes: ordinals}); err != nil {
-		return err
-	}
-	return rot.VerifyOrRollBack(ctx, ordinals, nil)
+	return rot.Stop(ctx, gate.StopRequest{Purpose: precondition.KeyChange, Nodes: ordinals})
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/haltheight"
 )
 
 // errNotApplied is wrapped in the error for an upgrade that the chain has not applied although it has passed the
@@ -26,7 +27,7 @@ func confirmApplied(ctx context.Context, session *step.Session, snapshot *census
 	if !ok || record.Applied {
 		return nil
 	}
-	if record.Name == "" || record.Unvoted || haltHeightOf(session, record.Name) > 0 {
+	if record.Name == "" || record.Unvoted || haltheight.OfUpgrade(session, record.Name) > 0 {
 		return nil
 	}
 	if snapshot == nil || len(session.DataSources(snapshot)) == 0 {

@@ -16,6 +16,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/remedy/edit"
@@ -211,7 +212,7 @@ func (w *actionWaiter) pullImage(ctx context.Context, observed *Observation) err
 		return nil
 	}
 	w.pulledImage = new(w.record.Image)
-	timeLeft := TimeUntilHeight(w.record.Height, observed.Head, chain.QueryBlockInterval(ctx, w.session.Adapter, observed.HeadEndpoint, observed.Head))
+	timeLeft := plan.TimeUntilHeight(w.record.Height, observed.Head, chain.QueryBlockInterval(ctx, w.session.Adapter, observed.HeadEndpoint, observed.Head))
 	err := imagepull.PullForHaltedRestart(ctx, w.session, observed.NodeStates, w.targetNodes, w.record.Image, timeLeft/2)
 	if fault.HasCode(err, fault.Config) {
 		w.session.RecordEvent(ctx, network.EventWarning, v1alpha1.ConditionUpgradeUnprepared, Describe(w.record.Name, w.record.Height)+": "+step.ErrorLine(err))
@@ -271,8 +272,8 @@ func (w *actionWaiter) syncWithChainPlan(ctx context.Context, observed *Observat
 		}
 		w.session.RecordEvent(ctx, network.EventNormal, v1alpha1.EventUpgradeMoved,
 			fmt.Sprintf("the chain has moved upgrade %q from height %d to %d", upgrade.Name, upgrade.Height, observed.Planned.Height))
-		if TimeUntilHeight(observed.Planned.Height, observed.Head,
-			chain.QueryBlockInterval(ctx, w.session.Adapter, observed.HeadEndpoint, observed.Head)) > ImminentWithin {
+		if plan.TimeUntilHeight(observed.Planned.Height, observed.Head,
+			chain.QueryBlockInterval(ctx, w.session.Adapter, observed.HeadEndpoint, observed.Head)) > plan.ImminentWithin {
 			return false, fault.New(fault.Refused, "upgrade %q %w to height %d", upgrade.Name, ErrPostponed, observed.Planned.Height)
 		}
 		return false, nil

@@ -14,6 +14,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/haltheight"
 	"github.com/rollcall-dev/rollcall/steps/internal/imagepull"
 )
 
@@ -25,7 +26,7 @@ const (
 	// responseTimeout is how long to wait for a first response from the chain nodes, which an earlier run may just have
 	// restarted.
 	responseTimeout = 2 * time.Minute
-	// heightPollInterval is shorter than ImminentWithin, so that the run takes the lock before the height.
+	// heightPollInterval is shorter than plan.ImminentWithin, so that the run takes the lock before the height.
 	heightPollInterval = 2 * time.Minute
 	// firstBlockTimeout is how long a run that starts on a halted chain waits for the halt to end.
 	firstBlockTimeout = 15 * time.Minute
@@ -44,7 +45,7 @@ func AwaitHeight(ctx context.Context, session *step.Session, target Target) (ste
 		return step.Result{}, err
 	}
 	upgrading := upgradePlan.RollingRestart.Upgrade
-	entry, next := v1alpha1.UpgradeSpec{Name: upgrading.Name, Image: upgrading.RequestedImage, HaltHeight: haltHeightOf(session, upgrading.Name)},
+	entry, next := v1alpha1.UpgradeSpec{Name: upgrading.Name, Image: upgrading.RequestedImage, HaltHeight: haltheight.OfUpgrade(session, upgrading.Name)},
 		Upcoming{Upgrade: upgrading.Upgrade}
 	if err := pullImageEarly(ctx, session, upgradePlan); err != nil {
 		return step.Result{}, err
@@ -77,7 +78,7 @@ func AwaitHeight(ctx context.Context, session *step.Session, target Target) (ste
 				return step.PollResult{}, err
 			}
 		}
-		if next.Away() > ImminentWithin && session.Common.Resume {
+		if next.Away() > plan.ImminentWithin && session.Common.Resume {
 			return step.PollResult{}, fault.New(fault.Refused, "%s is not near; reconcile starts another run in time", next)
 		}
 		return next.pollResult(ctx, session, previousHead, next.Head == firstHead && time.Since(start) > firstBlockTimeout)
@@ -88,7 +89,7 @@ func AwaitHeight(ctx context.Context, session *step.Session, target Target) (ste
 // pollResult ends the wait once the height is imminent. It also ends the wait on a chain that has been halted since the
 // run began, so that the user learns that an upgrade cannot end that halt. An idle chain is not halted.
 func (u Upcoming) pollResult(ctx context.Context, session *step.Session, previousHead int64, isFirstBlockOverdue bool) (step.PollResult, error) {
-	if u.Away() <= ImminentWithin {
+	if u.Away() <= plan.ImminentWithin {
 		return step.Done(), nil
 	}
 	if isFirstBlockOverdue {
@@ -184,13 +185,13 @@ func recheckFeasible(ctx context.Context, session *step.Session, upgrading plan.
 func pullImageEarly(ctx context.Context, session *step.Session, upgradePlan *plan.Plan) error {
 	upgrading := upgradePlan.RollingRestart.Upgrade
 	interval, _ := time.ParseDuration(upgradePlan.Interval) // 0 if it is unknown
-	timeLeft := TimeUntilHeight(upgrading.Height, upgradePlan.Height, interval)
-	if session.Common.Resume || upgrading.SwitchesInPlace || timeLeft <= ImminentWithin {
+	timeLeft := plan.TimeUntilHeight(upgrading.Height, upgradePlan.Height, interval)
+	if session.Common.Resume || upgrading.SwitchesInPlace || timeLeft <= plan.ImminentWithin {
 		return nil
 	}
 	states, err := session.Workload.List(ctx)
 	if err != nil {
 		return err
 	}
-	return imagepull.PullForHaltedRestart(ctx, session, states, upgradePlan.RollingRestart.Ordinals, upgrading.RequestedImage, ImminentWithin/2)
+	return imagepull.PullForHaltedRestart(ctx, session, states, upgradePlan.RollingRestart.Ordinals, upgrading.RequestedImage, plan.ImminentWithin/2)
 }

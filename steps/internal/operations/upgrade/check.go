@@ -18,6 +18,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy/edit"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/haltheight"
 )
 
 // This file is the upgrade part of reconcile, the periodic check of a network. It finds out whether an upgrade is due
@@ -25,14 +26,14 @@ import (
 // would fail.
 
 // reconcileLeadTime is the time before an upgrade's height at which the reconciliation starts the upgrade. It is longer
-// than the five minutes between two reconciliations. It is shorter than ImminentWithin, so that a user's waiting run
+// than the five minutes between two reconciliations. It is shorter than plan.ImminentWithin, so that a user's waiting run
 // takes the lock first.
 const reconcileLeadTime = 6 * time.Minute
 
 // Check reports whether an upgrade needs a run, and maintains the condition UpgradeUnprepared. snapshot is the observed
 // state of the pods and the chain. It is nil if the chain could not be observed.
 func Check(ctx context.Context, session *step.Session, snapshot *census.Census) (result drift.Upgrades, err error) {
-	planSource, ok := PlanSource(session)
+	planSource, ok := haltheight.PlanSource(session)
 	if !ok {
 		return result, nil
 	}
@@ -58,9 +59,9 @@ func Check(ctx context.Context, session *step.Session, snapshot *census.Census) 
 		return result, err
 	}
 	if snapshot != nil {
-		timeLeft = TimeUntilHeight(planned.Height, snapshot.Height, snapshot.BlockInterval)
+		timeLeft = plan.TimeUntilHeight(planned.Height, snapshot.Height, snapshot.BlockInterval)
 	} else if observed.Head > 0 {
-		timeLeft = TimeUntilHeight(planned.Height, observed.Head, chain.QueryBlockInterval(ctx, session.Adapter, observed.HeadEndpoint, observed.Head))
+		timeLeft = plan.TimeUntilHeight(planned.Height, observed.Head, chain.QueryBlockInterval(ctx, session.Adapter, observed.HeadEndpoint, observed.Head))
 		result.NodesBelowHeight = observed.isBelowPlannedHeight()
 	}
 	if observed != nil && IsIncomplete(session.Network, observed.NodeStates) {
@@ -124,8 +125,8 @@ func checkDue(
 			result.HaltRefusal = message
 		}
 	default:
-		_, checkErr := CheckHaltHeight(ctx, session, snapshot)
-		if !errors.As(checkErr, new(haltHeightError)) {
+		_, checkErr := haltheight.Check(ctx, session, snapshot)
+		if !errors.As(checkErr, new(haltheight.RejectedError)) {
 			return reason, message, checkErr
 		}
 		result.HaltRefusal = step.ErrorAdvice(checkErr)

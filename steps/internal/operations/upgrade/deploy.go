@@ -23,6 +23,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step/precondition"
 	"github.com/rollcall-dev/rollcall/internal/transition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+	"github.com/rollcall-dev/rollcall/steps/internal/haltheight"
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
@@ -243,7 +244,7 @@ func (run *upgradeRun) recordStart(ctx context.Context, next nextAction) error {
 			run.record.PreviousImages = slices.DeleteFunc(run.record.PreviousImages, func(image string) bool { return image == state.TemplateImage })
 		}
 	}
-	run.started, run.record.Unvoted = true, run.record.Unvoted || haltHeightOf(run.session, run.record.Name) > 0
+	run.started, run.record.Unvoted = true, run.record.Unvoted || haltheight.OfUpgrade(run.session, run.record.Name) > 0
 	return run.runner.UpdateStatus(ctx, func(vnet *v1alpha1.ValidatorNetwork) {
 		if run.record.Name != "" {
 			network.SetUpgradeRecord(vnet, run.record)

@@ -19,6 +19,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/haltheight"
+	"github.com/rollcall-dev/rollcall/steps/internal/haltrestart"
 )
 
 // This file checks, before the chain halts, whether an upgrade would succeed at its height. A problem is reported in
@@ -52,7 +54,7 @@ func CheckFeasible(ctx context.Context, session *step.Session, upgrading *plan.U
 		if err != nil || snapshot.Height >= upgrading.Height {
 			return false, err
 		}
-		change, err := CheckHaltHeight(ctx, session, snapshot)
+		change, err := haltheight.Check(ctx, session, snapshot)
 		if err != nil {
 			return false, err
 		}
@@ -80,13 +82,13 @@ func checkRestarts(ctx context.Context, session *step.Session, states *workload.
 	if err := checkSentriesUpgradable(ctx, session, states, image); err != nil || !replacesPods {
 		return err
 	}
-	bases, err := baseRevisionsForUpgrade(ctx, session, states, nodes, image, phaseBeforeHalt)
+	bases, err := haltrestart.BaseRevisionsForUpgrade(ctx, session, states, nodes, image, haltrestart.BeforeHalt)
 	if err != nil && !fault.HasCode(err, fault.Config) { // if a revision is unreadable (fault.Config), the upgrade deploys the current template
 		return err
 	}
-	restarts := RestartsToCheck(session, states, nodes, image, bases)
+	restarts := haltrestart.RestartsToCheck(session, states, nodes, image, bases)
 	// Only the handler of an x/upgrade plan migrates the stores.
-	if err := preflight(ctx, session, states, restarts); err != nil || haltHeightOf(session, upgrading.Name) > 0 {
+	if err := preflight(ctx, session, states, restarts); err != nil || haltheight.OfUpgrade(session, upgrading.Name) > 0 {
 		return err
 	}
 	return checkProbesAllowMigration(ctx, session, states, restarts)
@@ -112,7 +114,7 @@ func checkProbesAllowMigration(ctx context.Context, session *step.Session, state
 // instead.
 func UnpreparedReason(name string, height int64, checkErr error) (reason string, message remedy.Advice, err error) {
 	switch {
-	case errors.As(checkErr, new(haltHeightError)):
+	case errors.As(checkErr, new(haltheight.RejectedError)):
 		reason = ReasonHaltHeightRefused
 	case fault.HasCode(checkErr, fault.Config), fault.HasCode(checkErr, fault.Refused):
 		reason = ReasonPreflightFailed

@@ -25,6 +25,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+	"github.com/rollcall-dev/rollcall/steps/internal/haltheight"
+	"github.com/rollcall-dev/rollcall/steps/internal/haltrestart"
 )
 
 // This file decides which upgrade a run is for, and which image it deploys, and then drafts the plan. The candidates
@@ -40,7 +42,7 @@ type Upcoming struct {
 }
 
 // Away returns the estimated time until the height, or 0 if the chain has reached it.
-func (u Upcoming) Away() time.Duration { return TimeUntilHeight(u.Height, u.Head, u.Interval) }
+func (u Upcoming) Away() time.Duration { return plan.TimeUntilHeight(u.Height, u.Head, u.Interval) }
 
 func (u Upcoming) String() string {
 	text := fmt.Sprintf("upgrade %q at height %d", u.Name, u.Height)
@@ -132,7 +134,7 @@ func (u *Upcoming) considerStarted(session *step.Session, observed *Observation,
 		candidates.Unfinished, u.alreadyStarted = chain.Upgrade{Name: last.Name, Height: last.Height}, incomplete || isForLastUpgrade
 	}
 	plannedIsDue := network.UpgradeEntry(session.Network, observed.Planned.Name) != nil &&
-		TimeUntilHeight(observed.Planned.Height, observed.Head, u.Interval) <= ImminentWithin
+		plan.TimeUntilHeight(observed.Planned.Height, observed.Head, u.Interval) <= plan.ImminentWithin
 	if incomplete && session.Common.Resume && !plannedIsDue {
 		candidates.Planned = chain.Upgrade{}
 	}
@@ -145,7 +147,7 @@ func (u *Upcoming) considerStarted(session *step.Session, observed *Observation,
 func hasRecentlyUpgraded(vnet *v1alpha1.ValidatorNetwork) bool {
 	return slices.ContainsFunc(vnet.Status.History, func(op v1alpha1.Operation) bool {
 		succeeded := op.Type == operation.Upgrade && op.Phase == v1alpha1.OperationSucceeded
-		return succeeded && op.FinishedAt != nil && time.Since(op.FinishedAt.Time) < ImminentWithin
+		return succeeded && op.FinishedAt != nil && time.Since(op.FinishedAt.Time) < plan.ImminentWithin
 	})
 }
 
@@ -230,7 +232,7 @@ func draftFrom(ctx context.Context, session *step.Session, observed *Observation
 	if err != nil {
 		return nil, err
 	}
-	if haltHeightOf(session, next.Name) > 0 {
+	if haltheight.OfUpgrade(session, next.Name) > 0 {
 		pods := plan.PendingHaltHeight(session.Network, snapshot, session.DesiredValidators).PodsToRestart
 		session.ReadMeshForFollowerRestart(ctx, snapshot, pods)
 		upgradePlan.Pause = plan.PauseOf(session.Network, snapshot, pods)
@@ -260,23 +262,23 @@ func planWarnings(
 		warnings = append(warnings, remedy.Text(describeDeferred(states, unknown)+"; the upgrade continues in the other clusters"))
 	}
 	if network.UpgradeRecord(session.Network, upgrading.Name) == nil {
-		phase := phaseBeforeHalt
+		phase := haltrestart.BeforeHalt
 		if halted {
-			phase = PhaseAtHalt
+			phase = haltrestart.AtHalt
 		}
 		nodes := observed.includedNodes(states.ExpectedNodes(), upgrading.RequestedImage)
 		warnings = append(warnings, observed.leftBehindWarnings(ctx, snapshot, upgrading)...)
 		warnings = append(warnings, refusedStartWarnings(ctx, session, nodes, upgrading)...)
-		bases, err := baseRevisionsForUpgrade(ctx, session, states, nodes, upgrading.RequestedImage, phase)
+		bases, err := haltrestart.BaseRevisionsForUpgrade(ctx, session, states, nodes, upgrading.RequestedImage, phase)
 		if err != nil {
 			warnings = append(warnings, remedy.New("a pending change of the pod template may be deployed: %s", step.ErrorAdvice(err)))
 		}
-		warnings = append(warnings, RevertedTemplateWarnings(states, bases, upgrading.RequestedImage)...)
+		warnings = append(warnings, haltrestart.RevertedTemplateWarnings(states, bases, upgrading.RequestedImage)...)
 		var skip []diag.Check
 		if upgrading.SwitchesInPlace { // no pod is deleted
 			skip = []diag.Check{diag.DataDirectory, diag.WorkloadOwner, diag.References, diag.KeyMount}
 		}
-		warnings = append(warnings, session.RestartChecker(states).Warnings(ctx, RestartsToCheck(session, states, nodes, upgrading.RequestedImage, bases),
+		warnings = append(warnings, session.RestartChecker(states).Warnings(ctx, haltrestart.RestartsToCheck(session, states, nodes, upgrading.RequestedImage, bases),
 			skip...)...)
 	}
 	hazards, err := hazard.FindInNetwork(ctx, session.Clients, session.Network, states)

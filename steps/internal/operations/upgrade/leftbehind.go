@@ -17,6 +17,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/haltheight"
+	"github.com/rollcall-dev/rollcall/steps/internal/haltrestart"
 )
 
 // This file finds the nodes that an upgrade leaves on the previous binary. These are followers (nodes without a
@@ -52,7 +54,7 @@ func (obs *Observation) followerObstacles(ctx context.Context, image string) map
 			continue
 		}
 		bases := map[string]string{state.TemplateRevision: rollout.NewPlanner(session.Network, obs.NodeStates).BaseForImage(ordinal, image)}
-		restarts := RestartsToCheck(session, obs.NodeStates, roster.Ordinals{ordinal}, image, bases)
+		restarts := haltrestart.RestartsToCheck(session, obs.NodeStates, roster.Ordinals{ordinal}, image, bases)
 		err := session.RestartChecker(obs.NodeStates).RequireRestartable(ctx, restarts...)
 		if err == nil && session.HasRunPermissions() {
 			err = session.Workload.DryRunRestart(ctx, state.Pod)
@@ -99,7 +101,7 @@ func checkSentriesUpgradable(ctx context.Context, session *step.Session, states 
 // leftBehindWarnings names the nodes that keep the previous binary, and the validators that depend on them.
 func (obs *Observation) leftBehindWarnings(ctx context.Context, snapshot *census.Census, upgrading *plan.Upgrade) (warnings []remedy.Advice) {
 	session, obstacles := obs.session, obs.followerObstacles(ctx, upgrading.RequestedImage)
-	for _, ordinal := range followersWithoutHaltHeight(session, snapshot, haltHeightOf(session, upgrading.Name)) {
+	for _, ordinal := range followersWithoutHaltHeight(session, snapshot, haltheight.OfUpgrade(session, upgrading.Name)) {
 		obstacles[ordinal] = cmp.Or(obstacles[ordinal],
 			remedy.New("it has failed, and gets the halt height only if it works again in time; otherwise run after the upgrade: %s",
 				remedy.Resync(session.Layout.Name(ordinal))))

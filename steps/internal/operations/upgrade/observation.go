@@ -18,6 +18,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/haltheight"
 )
 
 // This file finds out from the chain nodes' RPC responses and logs which upgrade the chain plans, and which nodes have
@@ -91,8 +92,8 @@ func (obs *Observation) consultExternalNodes(ctx context.Context) error {
 // isPastHaltHeight reports whether a height is at or above a pending halt height. An external node at such a height
 // does not show whether the other validators have halted, because the chain keeps no record of a halt height.
 func (obs *Observation) isPastHaltHeight(height int64) bool {
-	planSource, ok := obs.planSource.(haltHeightPlanSource)
-	return ok && slices.ContainsFunc(planSource.haltEntries, func(entry v1alpha1.UpgradeSpec) bool { return height >= entry.HaltHeight })
+	planSource, ok := obs.planSource.(haltheight.Source)
+	return ok && slices.ContainsFunc(planSource.Entries, func(entry v1alpha1.UpgradeSpec) bool { return height >= entry.HaltHeight })
 }
 
 // observeNodes builds an Observation from the network's own pods and nodes.
@@ -100,7 +101,7 @@ func observeNodes(ctx context.Context, session *step.Session) (*Observation, err
 	if err := adapters.RequireKnownApplication(session.Network.Spec.Chain, "upgrade"); err != nil {
 		return nil, err
 	}
-	upgrader, ok := PlanSource(session)
+	upgrader, ok := haltheight.PlanSource(session)
 	if !ok {
 		return nil, fault.New(fault.Config, "adapter %s does not report upgrade plans", session.Network.Spec.Chain.Adapter).
 			WithAdvice("if both versions can run side by side, change the pod template, then run: %s", remedy.Roll())
@@ -172,7 +173,7 @@ func (obs *Observation) takePlanFromHaltedNodes(ctx context.Context, running []i
 // lack the halt-height setting. If it does, and another node has exited at height 100, this chain does not halt late.
 // The planned height is then set back to 100.
 func (obs *Observation) correctHeightFromExits(ctx context.Context, running []int) {
-	height := haltHeightOf(obs.session, obs.Planned.Name)
+	height := haltheight.OfUpgrade(obs.session, obs.Planned.Name)
 	if height == 0 || obs.Head != height || obs.Planned.Height != height+1 {
 		return
 	}

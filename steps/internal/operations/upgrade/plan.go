@@ -9,6 +9,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+	"github.com/rollcall-dev/rollcall/steps/internal/haltheight"
 	"github.com/rollcall-dev/rollcall/steps/internal/planning"
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
@@ -64,7 +65,7 @@ func dryRun(ctx context.Context, session *step.Session, runner *restart.Runner, 
 		err = checkPlanFeasible(ctx, session, upgradePlan)
 	}
 	// A plan has a time estimate only before the height.
-	if err == nil && upgradePlan.EstimatedDuration != "" && haltHeightOf(session, upgradePlan.RollingRestart.Upgrade.Name) > 0 {
+	if err == nil && upgradePlan.EstimatedDuration != "" && haltheight.OfUpgrade(session, upgradePlan.RollingRestart.Upgrade.Name) > 0 {
 		err = previewHaltHeight(ctx, session, runner)
 	}
 	if err != nil {

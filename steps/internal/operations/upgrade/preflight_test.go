@@ -13,6 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/steps/internal/haltrestart"
 	"github.com/rollcall-dev/rollcall/steps/internal/steptest"
 )
 
@@ -42,7 +43,7 @@ func TestAnUpgradeOnlyWarnsOfANodeThatWouldKeepItsPod(t *testing.T) {
 		s := f.Session(t)
 		u, err := s.Workload.List(t.Context())
 		require.NoError(t, err)
-		require.NoError(t, preflight(t.Context(), s, u, RestartsToCheck(s, u, s.DesiredValidators, "", nil)))
+		require.NoError(t, preflight(t.Context(), s, u, haltrestart.RestartsToCheck(s, u, s.DesiredValidators, "", nil)))
 		warnings := refusedStartWarnings(t.Context(), s, s.DesiredValidators, &plan.Upgrade{})
 		require.Len(t, warnings, 1)
 		require.Contains(t, warnings[0].String(), "validator-1 would not be upgraded")

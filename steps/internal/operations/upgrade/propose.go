@@ -12,6 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
+	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -96,7 +97,7 @@ func (vote *proposalVote) pullImage(ctx context.Context) error {
 		return err
 	}
 	return imagepull.PullForHaltedRestart(ctx, vote.session, states, vote.plan.RollingRestart.Ordinals,
-		vote.plan.RollingRestart.Upgrade.RequestedImage, ImminentWithin/2)
+		vote.plan.RollingRestart.Upgrade.RequestedImage, plan.ImminentWithin/2)
 }
 
 // proposeAndVote sends the proposal and the missing votes. It adds the upgrade to spec.upgrades first, so that the
@@ -148,7 +149,7 @@ func (vote *proposalVote) submitProposal(ctx context.Context, origin chain.Origi
 func (vote *proposalVote) awaitResult(ctx context.Context) error {
 	session, pollInterval := vote.session, min(heightPollInterval, max(time.Second, vote.rules.Period/100))
 	return session.Wait(ctx, fmt.Sprint("the vote on proposal ",
-		vote.proposalID), vote.rules.Period+ImminentWithin, pollInterval, func(ctx context.Context) (step.PollResult, error) {
+		vote.proposalID), vote.rules.Period+plan.ImminentWithin, pollInterval, func(ctx context.Context) (step.PollResult, error) {
 		if err := session.ReadNetwork(ctx); err != nil {
 			return step.PollResult{}, err
 		}

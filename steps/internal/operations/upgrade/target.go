@@ -65,14 +65,6 @@ func (t Target) addHaltHeightEntry(session *step.Session) (Target, error) {
 	return t, nil
 }
 
-// haltHeightOf returns the halt height of an entry of spec.upgrades, or 0 for an x/upgrade plan.
-func haltHeightOf(session *step.Session, name string) int64 {
-	if entry := network.UpgradeEntry(session.Network, name); entry != nil {
-		return entry.HaltHeight
-	}
-	return 0
-}
-
 // adviseSignalling replaces cause, the error for a missing x/upgrade plan, with better advice if the chain upgrades by
 // signalling. On such a chain, such as Celestia, the validators announce the new version, and the chain does not halt.
 func adviseSignalling(ctx context.Context, session *step.Session, observed *Observation, cause error) error {

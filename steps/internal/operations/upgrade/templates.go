@@ -10,6 +10,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+	"github.com/rollcall-dev/rollcall/steps/internal/haltheight"
+	"github.com/rollcall-dev/rollcall/steps/internal/haltrestart"
 )
 
 // This file writes an upgrade's image into the pod templates. Package rollout computes the changes to each StatefulSet.
@@ -19,7 +21,7 @@ import (
 func (run *upgradeRun) planTemplates(next nextAction, bases map[string]string) []workload.Update {
 	planner := run.runner.RolloutPlanner(next.nodeStates)
 	var usedHaltHeights []int64
-	declaredHaltHeight := haltHeightOf(run.session, run.record.Name)
+	declaredHaltHeight := haltheight.OfUpgrade(run.session, run.record.Name)
 	if declaredHaltHeight > 0 || run.record.Image != "" && slices.Contains(planner.HaltHeights(), run.record.Height) {
 		usedHaltHeights = []int64{run.record.Height, cmp.Or(declaredHaltHeight, run.record.Height)}
 	}
@@ -36,15 +38,15 @@ func (run *upgradeRun) planTemplates(next nextAction, bases map[string]string) [
 
 // writeTemplates records the upgrade in the status, and then changes the StatefulSets.
 //
-// It first decides which undeployed edits of the pod templates to revert (see BaseRevisions). That must happen before
-// the record is written. The record lists the current templates as having the previous binary, and BaseRevisions
+// It first decides which undeployed edits of the pod templates to revert (see haltrestart.BaseRevisions). That must happen before
+// the record is written. The record lists the current templates as having the previous binary, and haltrestart.BaseRevisions
 // reverts every template on that list, even a fix that a user has made during the halt.
 func (run *upgradeRun) writeTemplates(ctx context.Context, next nextAction) error {
-	phase := PhaseAtHalt
+	phase := haltrestart.AtHalt
 	if run.started {
-		phase = phaseAfterStart
+		phase = haltrestart.AfterStart
 	}
-	bases, err := baseRevisionsForUpgrade(ctx, run.session, next.nodeStates, run.targetNodes, run.record.Image, phase)
+	bases, err := haltrestart.BaseRevisionsForUpgrade(ctx, run.session, next.nodeStates, run.targetNodes, run.record.Image, phase)
 	if fault.HasCode(err, fault.Config) { // continue regardless, because the chain stays halted until the nodes get the image
 		run.session.Log.Warn("the upgrade deploys a pending pod template, because the running revision is unreadable", "error", err)
 	} else if err != nil {

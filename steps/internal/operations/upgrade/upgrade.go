@@ -9,18 +9,16 @@ package upgrade
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strconv"
 	"time"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
-	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+	"github.com/rollcall-dev/rollcall/internal/transition"
+	"github.com/rollcall-dev/rollcall/steps/internal/haltrestart"
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
@@ -41,7 +39,7 @@ func Run(
 	}
 	result, err := deploy(ctx, session, runner, handovers, upgrade, lateNodesLimit, !session.Common.Resume)
 	if err == nil {
-		err = AddSecondPeerPath(ctx, session, runner)
+		err = haltrestart.AddSecondPeerPath(ctx, session, runner)
 	}
 	if err != nil {
 		return step.Result{}, err
@@ -67,21 +65,15 @@ func describeSigning(validators int) string {
 	return fmt.Sprintf("%d validators sign with the new binary", validators)
 }
 
-// Finish continues after an interrupted upgrade: it waits until the nodes in batch that already have the new binary
-// sign. It leaves the other nodes alone, because only a run of the upgrade command replaces their pods.
-func Finish(ctx context.Context, session *step.Session, runner *restart.Runner, batch roster.Ordinals, states *workload.NodeStates) error {
-	replaced := slices.DeleteFunc(slices.Clone(batch), func(o int) bool {
-		return rollout.UpgradeThatOutdatesPod(session.Network, states.ByOrdinal[o]) != nil ||
-			gate.OldPodStillExists(states.ByOrdinal[o], runner.PendingTransition(o))
-	})
-	if len(replaced) == 0 {
-		return nil
-	}
-	runner.BeforeComplete = func(ctx context.Context, verified roster.Ordinals) error {
-		return markApplied(ctx, session, runner, verified)
-	}
-	defer func() { runner.BeforeComplete = nil }()
-	return runner.VerifyOrRollBack(ctx, replaced, nil)
+// Handlers returns the action with which another operation proves the nodes that an interrupted upgrade has given the new binary.
+func Handlers(session *step.Session, runner *restart.Runner) restart.Handlers {
+	return restart.Handlers{transition.Prove: func(ctx context.Context, nodes roster.Ordinals) (roster.Ordinals, error) {
+		runner.BeforeComplete = func(ctx context.Context, verified roster.Ordinals) error {
+			return markApplied(ctx, session, runner, verified)
+		}
+		defer func() { runner.BeforeComplete = nil }()
+		return nil, runner.VerifyOrRollBack(ctx, nodes, nil)
+	}}
 }
 
 // markApplied marks the newest upgrade as applied. It does so only when the last validators are verified.

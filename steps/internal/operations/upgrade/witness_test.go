@@ -10,6 +10,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/haltheight"
 )
 
 // fakeWitness has executed the blocks up to a height.
@@ -48,7 +49,9 @@ func TestWhenAWitnessReportsThePlan(t *testing.T) {
 			}}
 			f := &Observation{Head: c.own, session: s, planSource: fakeUpgrader{plan: v2}}
 			if c.haltHeight > 0 {
-				f.planSource = haltHeightPlanSource{f.planSource, s.Adapter, []v1alpha1.UpgradeSpec{{Name: "halt", HaltHeight: c.haltHeight}}, nil}
+				f.planSource = haltheight.Source{
+					UpgradePlanReporter: f.planSource, Nodes: s.Adapter, Entries: []v1alpha1.UpgradeSpec{{Name: "halt", HaltHeight: c.haltHeight}},
+				}
 			}
 			require.NoError(t, f.consultExternalNodes(t.Context()))
 			require.Equal(t, c.outside, f.FromExternalNode)

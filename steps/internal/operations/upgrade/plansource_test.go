@@ -8,13 +8,14 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/steps/internal/haltheight"
 	"github.com/rollcall-dev/rollcall/steps/internal/steptest"
 )
 
 func TestAHaltHeightThatTheChainHasPassedIsNoAppliedUpgrade(t *testing.T) {
 	t.Parallel()
 	entry := plan.HaltHeightUpgradeSpec(450, "chain:v2")
-	planner := haltHeightPlanSource{UpgradePlanReporter: fakeUpgrader{}, haltEntries: []v1alpha1.UpgradeSpec{entry}}
+	planner := haltheight.Source{UpgradePlanReporter: fakeUpgrader{}, Entries: []v1alpha1.UpgradeSpec{entry}}
 	_, err := planner.AppliedUpgrade(t.Context(), steptest.ObserverEndpoint, entry.Name)
 	require.Equal(t, fault.Config, fault.CodeOf(err))
 	require.ErrorContains(t, err, "height 450")

@@ -1,4 +1,4 @@
-package upgrade
+package haltrestart
 
 import (
 	"context"
@@ -16,6 +16,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
+	"github.com/rollcall-dev/rollcall/steps/internal/upgradeguard"
 )
 
 // CometBFT resolves its peers' names only at startup. When all pods are replaced at once, the nodes may get stale
@@ -93,7 +94,7 @@ func awaitSecondPathRestart(
 func planSecondPathRestart(
 	ctx context.Context, session *step.Session, runner *restart.Runner, snapshot *census.Census, validator census.Validator,
 ) (*v1alpha1.Transition, error) {
-	planned, err := RequireNoImminentUpgrade(ctx, session, snapshot)
+	planned, err := upgradeguard.RequireNoImminentUpgrade(ctx, session, snapshot)
 	if err != nil {
 		return nil, err
 	}

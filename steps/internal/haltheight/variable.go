@@ -1,4 +1,4 @@
-package upgrade
+package haltheight
 
 import (
 	"cmp"
@@ -37,9 +37,9 @@ func variableAdvice(vnet *v1alpha1.ValidatorNetwork) remedy.Advice {
 		chain.HaltVariableOption, edit.Network(vnet))
 }
 
-// RequireHaltHeightConfirmed returns an error if any node ignores the halt height. ignored maps the ordinal of each
+// RequireConfirmed returns an error if any node ignores the halt height. ignored maps the ordinal of each
 // such node to the evidence.
-func RequireHaltHeightConfirmed(vnet *v1alpha1.ValidatorNetwork, states *workload.NodeStates, height int64, ignored map[int]string) error {
+func RequireConfirmed(vnet *v1alpha1.ValidatorNetwork, states *workload.NodeStates, height int64, ignored map[int]string) error {
 	nodes := roster.Ordinals(slices.Sorted(maps.Keys(ignored)))
 	if len(nodes) == 0 {
 		return nil
@@ -66,7 +66,7 @@ func checkRestartCanFixHaltHeight(vnet *v1alpha1.ValidatorNetwork, snapshot *cen
 		node := workload.NodeContainer(snapshot.NodeStates.ByOrdinal[o].Pod)
 		return !change.PodsToRestart.Has(o) || workload.HaltHeight(node) != change.Height || plan.ReplacesHaltVariable(vnet, workload.HaltVariable(node))
 	})
-	return RequireHaltHeightConfirmed(vnet, snapshot.NodeStates, change.Height, ignored)
+	return RequireConfirmed(vnet, snapshot.NodeStates, change.Height, ignored)
 }
 
 // readyNodesWithoutWrapper returns the nodes whose pod is ready, and does not run rollcall-node.
@@ -144,7 +144,7 @@ func deriveVariable(ctx context.Context, session *step.Session, states *workload
 		}
 	}
 	if err != nil { // with this error type, a user's run retries, and the periodic reconciliation continues with its other work
-		return "", haltHeightError{err}
+		return "", RejectedError{Cause: err}
 	}
 	return "", fault.New(fault.Refused, "%s does not report the name of its binary, so the variable for its halt height is unknown",
 		states.Layout.DisplayName(ordinal)).
@@ -164,17 +164,4 @@ func existingHaltSetting(node corev1.Container, variable string) string {
 		return variable
 	}
 	return ""
-}
-
-// effectiveHaltHeight returns the halt height that is set in a node's pod. It returns 0 if the node has reached that
-// height, and turns out to ignore the setting.
-func (obs *Observation) effectiveHaltHeight(ctx context.Context, ordinal int) int64 {
-	height := workload.HaltHeight(workload.NodeContainer(obs.NodeStates.ByOrdinal[ordinal].Pod))
-	if obs.Nodes[ordinal].Height+1 >= height {
-		// If the query fails, the pod's setting is trusted.
-		if ignored, _ := obs.session.ConfirmHaltHeights(ctx, obs.NodeStates, []int{ordinal}); len(ignored) > 0 {
-			return 0
-		}
-	}
-	return height
 }

@@ -1,10 +1,12 @@
-package upgrade
+// Package upgradeguard keeps other operations from starting shortly before an upgrade. Only one run at a time can hold the
+// network's lock. If another operation held it at the upgrade's height, the chain would stay halted until that
+// operation ends.
+package upgradeguard
 
 import (
 	"context"
 	"errors"
 	"slices"
-	"time"
 
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
@@ -17,34 +19,19 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+	"github.com/rollcall-dev/rollcall/steps/internal/haltheight"
 )
-
-// This file keeps other operations from starting shortly before an upgrade. Only one run at a time can hold the
-// network's lock. If another operation held it at the upgrade's height, the chain would stay halted until that
-// operation ends.
-
-// ImminentWithin is how long before its height an upgrade counts as imminent. A waiting upgrade takes the lock then.
-const ImminentWithin = 10 * time.Minute
-
-// TimeUntilHeight estimates the time until the chain reaches a height. It returns 0 if the chain has reached it, or if
-// head is 0 because no node responds.
-func TimeUntilHeight(height, head int64, interval time.Duration) time.Duration {
-	if head == 0 {
-		return 0
-	}
-	return time.Duration(max(0, height-head)) * interval
-}
 
 // RequireNoImminentUpgrade returns an error if an upgrade that Rollcall must deploy is imminent. It also returns the
 // chain's next upgrade. snapshot is the observed state of the pods and the chain.
 func RequireNoImminentUpgrade(ctx context.Context, session *step.Session, snapshot *census.Census) (chain.Upgrade, error) {
-	planSource, ok := PlanSource(session)
+	planSource, ok := haltheight.PlanSource(session)
 	sources := session.DataSources(snapshot)
 	if !ok || len(rollout.FutureUpgrades(session.Network)) == 0 || len(sources) == 0 {
 		return chain.Upgrade{}, nil
 	}
 	planned, err := planSource.PlannedUpgradeAt(ctx, sources[0].Endpoint)
-	haltHeight := haltHeightOf(session, planned.Name)
+	haltHeight := haltheight.OfUpgrade(session, planned.Name)
 	switch {
 	case errors.Is(err, chain.ErrNoUpgrades):
 		return planned, nil
@@ -59,11 +46,11 @@ func RequireNoImminentUpgrade(ctx context.Context, session *step.Session, snapsh
 	case len(roster.WithoutFollowers(snapshot.SyncedNodes())) == 0 && hasBrokenNodeToRepair(session, snapshot):
 		return planned, nil
 	case network.UpgradeEntry(session.Network, planned.Name) == nil ||
-		TimeUntilHeight(planned.Height, snapshot.Height, snapshot.BlockInterval) > ImminentWithin:
+		plan.TimeUntilHeight(planned.Height, snapshot.Height, snapshot.BlockInterval) > plan.ImminentWithin:
 		return planned, nil
 	}
 	if snapshot.IsHalted() && haltHeight > 0 { // a rejected halt height is the more useful error, because its upgrade cannot end the halt
-		if _, err := CheckHaltHeight(ctx, session, snapshot); err != nil {
+		if _, err := haltheight.Check(ctx, session, snapshot); err != nil {
 			return planned, err
 		}
 	}
@@ -122,7 +109,7 @@ func CheckKeyRestart(ctx context.Context, session *step.Session, snapshot *censu
 	if change := plan.PendingHaltHeight(session.Network, snapshot, session.DesiredValidators); change.IsRemoval() {
 		for _, o := range change.PodsToRestart.Without(roster.Ordinals{ordinal}) {
 			height := workload.HaltHeight(workload.NodeContainer(snapshot.NodeStates.ByOrdinal[o].Pod))
-			if height > snapshot.Height && TimeUntilHeight(height, snapshot.Height, snapshot.BlockInterval) <= ImminentWithin {
+			if height > snapshot.Height && plan.TimeUntilHeight(height, snapshot.Height, snapshot.BlockInterval) <= plan.ImminentWithin {
 				return fault.New(fault.Refused, "%s would stop at halt height %d, at which no upgrade takes place", snapshot.DisplayName(o), height).
 					WithAdvice("%s once reconcile has removed the setting, or remove it now: %s", remedy.RunCommandAgain, remedy.Roll())
 			}

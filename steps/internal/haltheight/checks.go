@@ -1,4 +1,4 @@
-package upgrade
+package haltheight
 
 import (
 	"cmp"
@@ -9,7 +9,6 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
-	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -18,24 +17,24 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/remedy/edit"
-	"github.com/rollcall-dev/rollcall/internal/roster"
-	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
 // This file checks upgrades without a governance vote. For such an upgrade, Rollcall sets halt-height on every chain
 // node by a rolling restart. The checks make sure that all nodes will really stop at that height.
 
-// haltHeightError wraps an error that rejects a halt height. Callers treat it differently from other failed checks: an
+// RejectedError wraps an error that rejects a halt height. Callers treat it differently from other failed checks: an
 // x/upgrade plan halts the chain regardless, but a rejected halt height is never set, so its upgrade does not happen.
-type haltHeightError struct{ error }
+type RejectedError struct{ Cause error }
 
-func (e haltHeightError) Unwrap() error { return e.error }
+func (e RejectedError) Error() string { return e.Cause.Error() }
 
-// CheckHaltHeight returns the change that makes the nodes' halt-height setting match spec.upgrades. It returns an error
+func (e RejectedError) Unwrap() error { return e.Cause }
+
+// Check returns the change that makes the nodes' halt-height setting match spec.upgrades. It returns an error
 // unless every node will stop at the next halt height. If the returned change removes the setting, the caller can apply
 // it even if there is an error. snapshot is the observed state of the pods and the chain.
-func CheckHaltHeight(ctx context.Context, session *step.Session, snapshot *census.Census) (plan.HaltHeightChange, error) {
+func Check(ctx context.Context, session *step.Session, snapshot *census.Census) (plan.HaltHeightChange, error) {
 	session.ReadIgnoredHaltHeights(ctx, snapshot)
 	change := plan.PendingHaltHeight(session.Network, snapshot, session.DesiredValidators)
 	session.ReadMeshForFollowerRestart(ctx, snapshot, change.PodsToRestart)
@@ -53,17 +52,17 @@ func CheckHaltHeight(ctx context.Context, session *step.Session, snapshot *censu
 		session.ReadMesh(ctx, snapshot)
 		// Wrap every error, so that a failed query for peers does not abort the reconciliation.
 		if err := plan.CheckNoSoleRelay(snapshot, change.PodsToRestart); err != nil {
-			return change, haltHeightError{err}
+			return change, RejectedError{Cause: err}
 		}
 	}
 	// checkNodesCanHalt reads large logs, and the height may be weeks away. It therefore runs only if a setting must
 	// change, or the height is imminent.
 	if err == nil && change.Height > 0 &&
-		(!change.Empty() || TimeUntilHeight(change.Height, snapshot.Height, snapshot.BlockInterval) <= ImminentWithin) {
+		(!change.Empty() || plan.TimeUntilHeight(change.Height, snapshot.Height, snapshot.BlockInterval) <= plan.ImminentWithin) {
 		change.Variables, err = checkNodesCanHalt(ctx, session, snapshot, change)
 	}
 	if fault.HasCode(err, fault.Refused) || fault.HasCode(err, fault.Config) {
-		err = haltHeightError{err}
+		err = RejectedError{Cause: err}
 	}
 	return change, err
 }
@@ -168,99 +167,4 @@ func checkTemplate(ctx context.Context, session *step.Session, snapshot *census.
 		"the pod template of %s has a pending change, which the restart that sets the halt height would deploy",
 		displayName).
 		WithAdvice("%s", advice)
-}
-
-// CheckEnoughPowerHalted returns an error if a third of the voting power ignores an upgrade's halt height, and so
-// executes the block at that height with the previous binary. Neither binary would then have a quorum.
-//
-// A validator whose node keeps crashing below the height cannot help the new binary to a quorum either. Its power is
-// added to that third, but only if at least one other validator ignores the halt height.
-func (obs *Observation) CheckEnoughPowerHalted(ctx context.Context, upgrade chain.Upgrade) error {
-	vnet := obs.session.Network
-	entry := network.UpgradeEntry(vnet, upgrade.Name)
-	planSource, ok := obs.planSource.(haltHeightPlanSource)
-	if !ok || entry == nil || entry.HaltHeight == 0 || network.UpgradeRecord(vnet, upgrade.Name) != nil {
-		return nil
-	}
-	var notHalted roster.Ordinals
-	var networkPower, notHaltedPower int64
-	for _, member := range vnet.Status.Roster {
-		networkPower += member.Power
-		if member.Power == 0 {
-			continue
-		}
-		for _, ordinal := range obs.NodeStates.NodesOf(roster.Ordinals{int(member.Ordinal)}) {
-			executes, err := obs.executesUpgradeBlock(ctx, planSource, ordinal, upgrade, entry.HaltHeight)
-			if err != nil {
-				return err
-			}
-			if executes {
-				notHalted, notHaltedPower = append(notHalted, ordinal), notHaltedPower+member.Power
-				break
-			}
-		}
-	}
-	if len(notHalted) == 0 {
-		return nil
-	}
-	for _, member := range vnet.Status.Roster {
-		if ordinal := int(member.Ordinal); member.Power > 0 && obs.isFailingBelowHeight(ctx, ordinal, upgrade) && !notHalted.Has(ordinal) {
-			notHalted, notHaltedPower = notHalted.Union(roster.Ordinals{ordinal}), notHaltedPower+member.Power
-		}
-	}
-	total := networkPower
-	if obs.Head > 0 {
-		set, err := obs.session.Adapter.Set(ctx, obs.HeadEndpoint, obs.Head)
-		if err != nil {
-			return err
-		}
-		total, notHaltedPower = set.TotalPower(), votingPowerOf(set, vnet, notHalted) // status.roster may not show a recent jailing yet
-	}
-	if 3*notHaltedPower < total {
-		return nil
-	}
-	for _, ordinal := range notHalted {
-		if unknown := obs.NodeStates.ByOrdinal[ordinal].ClusterErr; unknown != nil {
-			return unknown
-		}
-	}
-	return haltHeightError{fault.New(fault.Refused,
-		"%s (power %d of %d) did not halt at height %d, so the new binary would have no quorum; no pod was replaced",
-		fault.JoinNames(obs.NodeStates.Layout.Names(notHalted)), notHaltedPower, total, entry.HaltHeight).
-		WithAdvice("%s: %s; if the chain is halted, then run: %s",
-			remedy.RemoveUpgrade.WithText("remove the entry %s", entry.Name), edit.Network(vnet), remedy.Recover())}
-}
-
-// isFailingBelowHeight reports whether a validator has a single node, and that node keeps failing before it has halted
-// for an upgrade.
-func (obs *Observation) isFailingBelowHeight(ctx context.Context, ordinal int, upgrade chain.Upgrade) bool {
-	return !obs.session.Layout.SharesSigner(ordinal) && plan.CrashesWithoutHaltMessage(obs.NodeStates.ByOrdinal[ordinal].Pod) &&
-		!obs.hasHaltedFor(ctx, ordinal, upgrade)
-}
-
-// executesUpgradeBlock reports whether a node fails to stop at a halt height, and so executes the upgrade's block with
-// the previous binary.
-func (obs *Observation) executesUpgradeBlock(
-	ctx context.Context, planSource haltHeightPlanSource, ordinal int, upgrade chain.Upgrade, haltHeight int64,
-) (bool, error) {
-	switch pod := obs.NodeStates.ByOrdinal[ordinal].Pod; {
-	case obs.NodeStates.UnreadableNodes().Has(ordinal): // its cluster is unreachable, so assume the worst
-		return true, nil
-	case pod == nil || obs.hasHaltedFor(ctx, ordinal, upgrade):
-		return false, nil
-	case obs.effectiveHaltHeight(ctx, ordinal) != haltHeight:
-		return true, nil
-	case obs.Nodes[ordinal].Height < upgrade.Height:
-		return false, nil
-	}
-	executed, err := planSource.lastExecutedBlock(ctx, census.Endpoint(obs.session.Network, ordinal))
-	return executed >= upgrade.Height, err
-}
-
-func votingPowerOf(set chain.Set, vnet *v1alpha1.ValidatorNetwork, nodes roster.Ordinals) (power int64) {
-	for _, o := range nodes {
-		validator, _ := set.Find(network.RosterEntryOf(vnet, o).Address)
-		power += validator.Power
-	}
-	return power
 }

@@ -1,4 +1,4 @@
-package upgrade
+package haltrestart
 
 import (
 	"cmp"
@@ -35,9 +35,9 @@ type Phase int
 
 // The phases.
 const (
-	phaseBeforeHalt Phase = iota // the chain has not halted yet
-	PhaseAtHalt                  // the chain has halted, and no pod was replaced yet
-	phaseAfterStart              // the upgrade is recorded in status.upgrades, and pods may have been replaced
+	BeforeHalt Phase = iota // the chain has not halted yet
+	AtHalt                  // the chain has halted, and no pod was replaced yet
+	AfterStart              // the upgrade is recorded in status.upgrades, and pods may have been replaced
 )
 
 // BaseRevisions finds the pending pod templates that an upgrade or a recovery must not deploy. It maps the StatefulSet
@@ -54,19 +54,19 @@ func BaseRevisions(
 		if base == "" || seen[template] {
 			continue
 		}
-		if phase == phaseAfterStart && !planner.IsTemplateUnusable(ordinal) { // an edit after the upgrade has started is the user's fix, and is deployed
+		if phase == AfterStart && !planner.IsTemplateUnusable(ordinal) { // an edit after the upgrade has started is the user's fix, and is deployed
 			continue
 		}
 		seen[template] = true
-		if phase == PhaseAtHalt && bothRevisionsPanic(ctx, session, states, template, base) {
+		if phase == AtHalt && bothRevisionsPanic(ctx, session, states, template, base) {
 			continue
 		}
 		templateCreated, templateErr := workload.RevisionCreated(ctx, session.ClientsOf(ordinal), template)
 		baseCreated, baseErr := workload.RevisionCreated(ctx, session.ClientsOf(ordinal), base)
 		baseUnusable, err := false, cmp.Or(templateErr, baseErr)
-		if apierrors.IsNotFound(baseErr) && phase != phaseBeforeHalt { // Kubernetes has pruned the revision
+		if apierrors.IsNotFound(baseErr) && phase != BeforeHalt { // Kubernetes has pruned the revision
 			baseUnusable, err = true, templateErr
-		} else if err == nil && phase != phaseBeforeHalt {
+		} else if err == nil && phase != BeforeHalt {
 			baseUnusable, err = refersToMissingObject(ctx, session, states, ordinal, base)
 		}
 		switch {
@@ -80,18 +80,18 @@ func BaseRevisions(
 		// A template that has already failed is always reverted. Any other template is reverted, with two exceptions: a
 		// fix that was written during the halt, and a return to an earlier revision, such as the removal of a halt
 		// height.
-		case planner.IsTemplateUnusable(ordinal), !templateCreated.Before(baseCreated) && (phase == phaseBeforeHalt || templateCreated.Before(haltTime())):
+		case planner.IsTemplateUnusable(ordinal), !templateCreated.Before(baseCreated) && (phase == BeforeHalt || templateCreated.Before(haltTime())):
 			bases[template] = base
 		}
 	}
 	return bases, unreadableErr
 }
 
-// baseRevisionsForUpgrade is BaseRevisions with one exception: a pod template is not reverted if an unfinished rolling
+// BaseRevisionsForUpgrade is BaseRevisions with one exception: a pod template is not reverted if an unfinished rolling
 // restart has already given it to a working node, and a validator has signed with it. Such a template has been tested,
 // and the previous revision may be unable to open that node's data. A recovery makes no such exception, because the
 // template may have caused the halt that it repairs.
-func baseRevisionsForUpgrade(
+func BaseRevisionsForUpgrade(
 	ctx context.Context, session *step.Session, states *workload.NodeStates, ordinals roster.Ordinals, image string, phase Phase,
 ) (map[string]string, error) {
 	bases, err := BaseRevisions(ctx, session, states, ordinals, image, phase)

@@ -13,44 +13,50 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/transition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
-// This file continues a handover, the move of a consensus key to another signer, after the run that started it was
-// interrupted. In a handover, the previous signer first releases the key: it stops, and the key is seen not to vote for
-// a number of blocks. The height at that moment is recorded as MinSigningHeight, and only then may the new signer
-// start.
+// This file connects the stages of a handover to the state machine of package transition.
 
 // defaultReleaseTimeout bounds the wait for the previous signer to stop when a later run finishes the handover. It
 // equals the default of the handover step's releaseTimeout.
 var defaultReleaseTimeout = step.WaitLimit{Blocks: 40, MinDuration: 3 * time.Minute}
 
-// Finish continues the handover that an earlier run has left pending in the status. Keys are handed over one at a time,
-// so batch holds one ordinal.
-func Finish(ctx context.Context, s *step.Session, runner *restart.Runner, batch roster.Ordinals, workloads *workload.NodeStates) error {
-	h, ordinal := New(s, runner), batch[0]
-	current := workloads.ByOrdinal[ordinal]
-	pending := h.PendingTransition(ordinal)
-	switch {
-	case pending.ToCluster != "":
-		return clusterMove{h, ordinal}.finish(ctx, current)
-	case gate.OldPodStillExists(current, pending) && pending.Side == plan.SideIn:
-		// The key is arriving from another ValidatorNetwork, and the pod has not been restarted with it yet. The
-		// earlier run's double-sign check is out of date by now, so the user must repeat the command.
-		repeat := remedy.Handover(h.session.Layout.Name(ordinal)).WithParameter(operation.ParamSide, "in").
-			WithParameter(operation.ParamMinSigningHeight, pending.MinSigningHeight)
-		return step.NeedsUser(roster.Ordinals{ordinal},
-			fault.New(fault.Refused, "%s has not been restarted with its key", h.session.Layout.DisplayName(ordinal)).WithAdvice("run: %s", repeat))
-	case gate.OldPodStillExists(current, pending):
-		// The old pod still signs, and no user is present to start the new signer, so cancel the handover.
-		return h.DropTransition(ctx, ordinal)
-	case pending.MinSigningHeight == 0: // the key has not been released yet
-		if err := h.ResumeRelease(ctx, ordinal); err != nil || pending.Side == plan.SideOut {
+// Handlers returns the actions that continue the handover of an earlier run.
+func Handlers(s *step.Session, runner *restart.Runner) restart.Handlers {
+	return New(s, runner).handlers(defaultReleaseTimeout)
+}
+
+func (h *Handover) handlers(releaseTimeout step.WaitLimit) restart.Handlers {
+	var sourceStopped bool
+	movesToCluster := func(ordinal int) bool { return h.PendingTransition(ordinal).ToCluster != "" }
+	return restart.Handlers{
+		transition.AskUser:    restart.ForEach(h.askToRepeatArrival),
+		transition.Stop:       restart.ForEach(h.restartWithKey),
+		transition.ReleaseKey: restart.ForEach(h.ResumeRelease),
+		transition.TransferKey: restart.ForEach(func(ctx context.Context, ordinal int) (err error) {
+			if !movesToCluster(ordinal) {
+				return h.awaitNewSigner(ctx, ordinal)
+			}
+			sourceStopped, err = clusterMove{h, ordinal}.switchCluster(ctx, releaseTimeout)
 			return err
-		}
+		}),
+		transition.Prove: restart.ForEach(func(ctx context.Context, ordinal int) error {
+			if !movesToCluster(ordinal) {
+				return h.VerifyOrRollBack(ctx, roster.Ordinals{ordinal}, nil)
+			}
+			return clusterMove{h, ordinal}.verifySigning(ctx, sourceStopped)
+		}),
 	}
-	return h.verifyNewSigner(ctx, ordinal)
+}
+
+func (h *Handover) askToRepeatArrival(_ context.Context, ordinal int) error {
+	repeat := remedy.Handover(h.session.Layout.Name(ordinal)).WithParameter(operation.ParamSide, "in").
+		WithParameter(operation.ParamMinSigningHeight, h.PendingTransition(ordinal).MinSigningHeight)
+	return step.NeedsUser(roster.Ordinals{ordinal},
+		fault.New(fault.Refused, "%s has not been restarted with its key", h.session.Layout.DisplayName(ordinal)).WithAdvice("run: %s", repeat))
 }
 
 // AwaitsRelease reports whether a handover is in the middle of the release: the validator's pod has been restarted

@@ -10,6 +10,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/steps/internal/haltheight"
 	"github.com/rollcall-dev/rollcall/steps/internal/steptest"
 )
 
@@ -38,7 +39,7 @@ func TestWhichNodePassesAHaltHeight(t *testing.T) {
 			}
 			facts, err := Observe(t.Context(), sessionWithPlan(t, f, chain.Upgrade{}))
 			require.NoError(t, err)
-			planner := haltHeightPlanSource{UpgradePlanReporter: fakeUpgrader{}, nodes: fakeWitness{height: c.executed}, haltEntries: []v1alpha1.UpgradeSpec{entry}}
+			planner := haltheight.Source{UpgradePlanReporter: fakeUpgrader{}, Nodes: fakeWitness{height: c.executed}, Entries: []v1alpha1.UpgradeSpec{entry}}
 			facts.planSource = planner
 			got, err := facts.executesUpgradeBlock(t.Context(), planner, 0, chain.Upgrade{Name: entry.Name, Height: height}, height)
 			require.NoError(t, err)

@@ -1,11 +1,10 @@
-package upgrade
+package haltheight
 
 import (
 	"context"
 	"slices"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
-
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -23,10 +22,10 @@ import (
 // This file writes the halt height of an upgrade without a governance vote into the pod templates, or removes it. A
 // rolling restart ("roll") then gives the changed templates to the pods.
 
-// SetHaltHeight makes the halt height in the pod templates match spec.upgrades. Call it before a rolling restart of all
+// Set makes the halt height in the pod templates match spec.upgrades. Call it before a rolling restart of all
 // validators. It returns a fresh snapshot of the pods and the chain, and the change that the pods still need. It
 // changes nothing in a dry run, or if the user has named the validators to restart.
-func SetHaltHeight(
+func Set(
 	ctx context.Context, session *step.Session, timeouts readiness.Timeouts, snapshot *census.Census,
 ) (*census.Census, plan.HaltHeightChange, error) {
 	session.ReadIgnoredHaltHeights(ctx, snapshot)
@@ -36,7 +35,7 @@ func SetHaltHeight(
 	}
 	var err error
 	if change.Height > 0 {
-		change, err = CheckHaltHeight(ctx, session, snapshot)
+		change, err = Check(ctx, session, snapshot)
 		// If the halt height is rejected, the rolling restart continues without it, because the restart's other changes
 		// may fix the cause.
 		if fault.HasCode(err, fault.Refused) || fault.HasCode(err, fault.Config) {
@@ -63,12 +62,12 @@ func SetHaltHeight(
 	return snapshot, change, err
 }
 
-// recheckTemplates returns an error if a pod template was edited after CheckHaltHeight checked it. The rolling restart
+// recheckTemplates returns an error if a pod template was edited after Check checked it. The rolling restart
 // would otherwise deploy that edit too, although no user has requested it.
 func recheckTemplates(ctx context.Context, session *step.Session, snapshot *census.Census, nodes roster.Ordinals) error {
 	for _, o := range nodes {
 		if err := checkTemplate(ctx, session, snapshot, o); fault.HasCode(err, fault.Refused) {
-			// The error is transient, so that the step is retried. In that retry, CheckHaltHeight sees the edit, and
+			// The error is transient, so that the step is retried. In that retry, Check sees the edit, and
 			// rejects the halt height.
 			return fault.New(fault.Transient, "the pod template of %s was changed while the halt height was set", snapshot.DisplayName(o)).
 				WithAdvice("%s", remedy.RunCommandAgain)
