@@ -73,5 +73,9 @@ func isResultOfPatch(current, before document, patch []byte) bool {
 	}
 	// In a merge patch, nil removes a field. This patch removes the fields that the comparison must ignore.
 	ignore := document{"metadata": serverSetFields}
-	return reflect.DeepEqual(applyMergePatch(current, ignore), applyMergePatch(applyMergePatch(before, changes), ignore))
+	expected := applyMergePatch(applyMergePatch(before, changes), ignore)
+	if objectField(expected, "status") != nil && objectField(current, "status")["jailed"] == int64(0) {
+		expected = applyMergePatch(document{"status": document{"jailed": int64(0)}}, expected) // the CRD's default
+	}
+	return reflect.DeepEqual(applyMergePatch(current, ignore), expected)
 }
