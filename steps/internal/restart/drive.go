@@ -104,9 +104,10 @@ func (r *Runner) drive(ctx context.Context, positions map[int]position, handlers
 		}
 		lastErr = cmp.Or(err, lastErr)
 		for _, ordinal := range nodesByAction[action] {
-			if positions[ordinal] = (position{nextPhase[ordinal], positions[ordinal].seen}); !continuing.Has(ordinal) {
-				delete(positions, ordinal)
+			if !continuing.Has(ordinal) {
+				nextPhase[ordinal] = transition.Ended
 			}
+			positions[ordinal] = position{nextPhase[ordinal], positions[ordinal].seen}
 		}
 	}
 }
