@@ -60,7 +60,9 @@ func situationOf(session *step.Session, snapshot *census.Census, ordinal int) si
 // awaitsPod reports whether a transition is stalled, and it is safe to give its node a new pod. That is not safe for
 // every kind: a move of the validator's key or a resync may have stopped the pod on purpose.
 func awaitsPod(current *v1alpha1.Transition) bool {
-	return current.Stalled != "" && transition.TraitsOf(current).CompletesWhenPodWorks && !transition.TraitsOf(current).RestartsAtHalt
+	traits := transition.TraitsOf(current)
+	releasedToSigner := current.Kind == v1alpha1.TransitionHandover && !current.AwaitsRelease() && current.Side == "" && current.ToCluster == ""
+	return current.Stalled != "" && (traits.CompletesWhenPodWorks && !traits.RestartsAtHalt || releasedToSigner)
 }
 
 func producesBlocks(snapshot *census.Census) bool { return snapshot != nil && !snapshot.IsHalted() }

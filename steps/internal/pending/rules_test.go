@@ -107,3 +107,20 @@ func TestWhichTransitionAnOperationTakesOver(t *testing.T) {
 	}
 	require.Equal(t, nothing, row(rules[operation.Resync].takesOver, situation{isNamed: true, dataReplaced: true}, ""))
 }
+
+func TestAScaleUpStartsThePodOfAHandoverOnlyAfterTheReleaseToARemoteSigner(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		handover v1alpha1.Transition
+		want     bool
+	}{
+		"released":             {v1alpha1.Transition{Stalled: "x", MinSigningHeight: 9}, true},
+		"in progress":          {handover: v1alpha1.Transition{MinSigningHeight: 9}},
+		"not released":         {handover: v1alpha1.Transition{Stalled: "x"}},
+		"from another network": {handover: v1alpha1.Transition{Stalled: "x", MinSigningHeight: 9, Side: "in"}},
+		"to another cluster":   {handover: v1alpha1.Transition{Stalled: "x", MinSigningHeight: 9, ToCluster: "b"}},
+	} {
+		c.handover.Kind = v1alpha1.TransitionHandover
+		require.Equal(t, c.want, awaitsPod(&c.handover), name)
+	}
+}

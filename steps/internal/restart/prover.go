@@ -337,7 +337,7 @@ func (p *prover) checkPods(ctx context.Context, nodeStates *workload.NodeStates)
 // upgrade operation needs the network's lock, which this run holds.
 func (p *prover) needsUpgrade(record *v1alpha1.Transition, nodeState workload.NodeState) bool {
 	traits := transition.TraitsOf(record)
-	return traits.IsRestartOrRollback() && p.awaitsUpgrade(nodeState.Pod) || !traits.RestartsAtHalt && p.lagsBehindUpgrade(nodeState)
+	return traits.IsRestartOrRollback() && p.AwaitsUpgrade(nodeState.Pod) || !traits.RestartsAtHalt && p.lagsBehindUpgrade(nodeState)
 }
 
 // checkKubernetesNodesReachable returns an error if a pod is on an unreachable Kubernetes node.

@@ -104,7 +104,7 @@ func (r *Runner) RecheckTrials(ctx context.Context, snapshot *census.Census) err
 	for _, ordinal := range slices.Sorted(maps.Keys(r.syncedPods)) {
 		record := r.syncedPods[ordinal].transition
 		failure := r.checkNoExitSinceSync(ctx, snapshot, ordinal, record)
-		if failure == nil || r.awaitsUpgrade(snapshot.NodeStates.ByOrdinal[ordinal].Pod) {
+		if failure == nil || r.AwaitsUpgrade(snapshot.NodeStates.ByOrdinal[ordinal].Pod) {
 			continue
 		}
 		if record.FromRevision != record.ToRevision {

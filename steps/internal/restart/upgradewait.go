@@ -67,7 +67,7 @@ func (r *Runner) hasAnyExitedForUpgrade(ctx context.Context, upgrades []v1alpha1
 		return false
 	}
 	return slices.ContainsFunc(slices.Collect(maps.Values(nodeStates.Pods())), func(pod *corev1.Pod) bool {
-		return HasExitedForUpgrade(pod, upgrades) || r.awaitsUpgrade(pod)
+		return HasExitedForUpgrade(pod, upgrades) || r.AwaitsUpgrade(pod)
 	})
 }
 
@@ -86,10 +86,10 @@ func HasExitedForUpgrade(pod *corev1.Pod, upgrades []v1alpha1.UpgradeSpec) bool 
 	})
 }
 
-// awaitsUpgrade reports whether a pod's node has exited for an upgrade that has not started. The upgrade need not have
+// AwaitsUpgrade reports whether a pod's node has exited for an upgrade that has not started. The upgrade need not have
 // an entry in spec.upgrades. Without an entry, the node must have exited at or above the chain's height. A node that
 // exits at a lower height is replaying old blocks, and has reached a past upgrade.
-func (r *Runner) awaitsUpgrade(pod *corev1.Pod) bool {
+func (r *Runner) AwaitsUpgrade(pod *corev1.Pod) bool {
 	vnet := r.session.Network
 	upgrades := rollout.FutureUpgrades(vnet)
 	if exit := workload.LastExit(pod); exit != nil {

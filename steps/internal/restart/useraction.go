@@ -25,7 +25,7 @@ var ErrUpgradeNeedsLock = errors.New("an upgrade needs the lock")
 func (r *Runner) AwaitUserAction(
 	ctx context.Context, ordinal int, action string, checkDone func(context.Context, *gate.PodActions) (step.PollResult, error),
 ) error {
-	limit := step.WaitLimit{Blocks: 1, MinDuration: r.Timeouts.ReadyTimeout}
+	limit := step.WaitLimit{Blocks: 1, MinDuration: r.StartTimeout()}
 	if r.ResumesEarlierRun {
 		limit = step.WaitLimit{}
 	}

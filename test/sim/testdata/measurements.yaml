@@ -4,8 +4,8 @@ singleFaults:
   commitOfLayoutClusters: 8c0e1326
 histories:
   # Measurements and fixes have used the seeds up to this one. `run.sh search` refuses them.
-  usedUpTo: 2027041999
-  commit: 6684a861
-  firstSeed: 2027040000
-  lastSeed: 2027041999
+  usedUpTo: 2027051999
+  commit: 3268ae5e
+  firstSeed: 2027050000
+  lastSeed: 2027051999
   # measured-failures.yaml has the seeds that failed.

@@ -220,6 +220,10 @@ func (h *Handover) awaitNewSigner(ctx context.Context, ordinal int) error {
 			return step.PollResult{}, err
 		}
 		validator := observed.Get(ordinal)
+		if !observed.NodeStates.ByOrdinal[ordinal].ExpectsPod {
+			return step.PollResult{}, step.NeedsUser(ordinals, fault.New(fault.Refused, "%s has no pod to which its new signer could connect", displayName).
+				WithAdvice("start it: %s", remedy.Scale(len(h.session.DesiredValidators))))
+		}
 		replaced := validator.Pod != nil && string(validator.Pod.UID) != pending.Pod
 		if replaced && validator.Node != nil && !validator.Node.MightUseKey(pending.ToKey) {
 			return step.PollResult{}, step.NeedsUser(ordinals, fault.New(fault.Refused, "the new signer of %s has a different key: %s instead of %s",

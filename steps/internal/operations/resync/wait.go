@@ -222,7 +222,7 @@ func (rs *resyncer) awaitSync(ctx context.Context, ordinal int, amend func(conte
 				return result, err
 			}
 			exit := repeatedCrashExit(current.Pod)
-			crashed := exit != nil && result.Failure == nil
+			crashed := exit != nil && result.Failure == nil && !rs.AwaitsUpgrade(current.Pod) // a halt for an upgrade says nothing against the data
 			if crashed && string(current.Pod.UID) != rs.PendingTransition(ordinal).Pod && !rs.HasAccidentalRevision(ordinal, current) {
 				result.Failure = result.abortError(fault.New(fault.Refused, "the node fails on the new data with exit code %d: %s",
 					exit.ExitCode, gate.LastLine(exit.Message)).
