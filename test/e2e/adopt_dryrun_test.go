@@ -83,7 +83,10 @@ func adoptPredictsOperations(t *testing.T, s *adoptSite) {
 	require.Len(t, s.resource(t).Spec.Chain.Witnesses, 2)
 	require.Contains(t, s.adopt(t, "--pause-rollouts"), "Nothing to add")
 	s.awaitReady(t, metav1.ConditionTrue)
-	require.Regexp(t, `(?s)resync +warning +a resync of rpc would fail.*update strategy +ok.*followers +ok`, s.run(t, fault.OK, "doctor"))
+	report := s.run(t, fault.OK, "doctor", "--verbose")
+	for _, row := range []string{`resync +warning +a resync of rpc would fail`, `update strategy +ok`, `followers +ok`} {
+		require.Regexp(t, row, report)
+	}
 
 	pods := s.podUIDs(t)
 	s.deploy(t, adoptHelm4, "sentry", "keys=sentry-keys", "podAnnotations.revision=second")

@@ -70,9 +70,9 @@ func (s *gitOpsSite) start(t *testing.T) {
 	s.tool.start(t, s, reachFromCluster(t, server)+"my-chain")
 }
 
-func (s *gitOpsSite) plugin(t *testing.T, command string) string {
+func (s *gitOpsSite) plugin(t *testing.T, args ...string) string {
 	t.Helper()
-	return execute(t, "", "kubectl-rollcall", "-n", s.namespace, command)
+	return execute(t, "", "kubectl-rollcall", append([]string{"-n", s.namespace}, args...)...)
 }
 
 func (s *gitOpsSite) git(t *testing.T, args ...string) string {

@@ -59,9 +59,9 @@ func operateByCommits(t *testing.T, s *gitOpsSite) {
 
 func (s *gitOpsSite) doctorPasses(t *testing.T) {
 	s.until(t, "the end of any drift", func() bool { return s.message(t, v1alpha1.ConditionDrifted) == "" })
-	out := s.plugin(t, "doctor")
+	out := s.plugin(t, "doctor", "--verbose")
 	require.Regexp(t, `GitOps results +ok`, out)
-	require.NotRegexp(t, `GitOps self-heal|node settings`, out)
+	require.NotRegexp(t, `(GitOps self-heal|node settings|rollback) +(warning|failed)`, out)
 }
 
 // The run is killed after its first restart. Under the policy report, reconcile must still finish the roll.

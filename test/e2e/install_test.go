@@ -49,7 +49,7 @@ func installRelease(t *testing.T, d *demo) {
 		const missing = `network +failed +there is no ValidatorNetwork in namespace ` + ns
 		var out string
 		eventually(t, time.Minute, "the doctor's word", func(_ context.Context) (bool, string) {
-			out, _ = d.command(t, "kubectl", "rollcall", "-n", ns, "doctor")
+			out, _ = d.command(t, "kubectl", "rollcall", "-n", ns, "doctor", "--verbose")
 			return regexp.MustCompile(missing).MatchString(out) && regexp.MustCompile(`new pods +ok`).MatchString(out), out
 		})
 		require.Len(t, regexp.MustCompile(`  failed  `).FindAllString(out, -1), 1, out)

@@ -36,6 +36,16 @@ rules:
       - validator-5-operator
   - {apiGroups: [""], resources: [configmaps], verbs: [patch], resourceNames: [chain-settings]}
   - apiGroups: [""]
+    resources: [configmaps]
+    verbs: [create, patch]
+    resourceNames:
+      - genesis
+      - genesis.rollcall-rejected
+      - genesis.rollcall-working
+      - start
+      - start.rollcall-rejected
+      - start.rollcall-working
+  - apiGroups: [""]
     resources: [pods]
     verbs: [delete]
     resourceNames:

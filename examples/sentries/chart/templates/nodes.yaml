@@ -37,7 +37,6 @@ spec:
         - name: node
           image: {{ $.Values.image.repository }}:{{ $.Values.image.tag }}
           command: [busybox, sh, /start/start.sh]
-          # A setting in the pod template can be rolled back. A setting in a ConfigMap cannot.
           args: [start, --home, /home/node, --pruning, {{ quote $.Values.pruning }}]
           env:
             - {name: HOME, value: /home/node}
