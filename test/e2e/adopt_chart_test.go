@@ -56,7 +56,7 @@ func releasedChartAndPlugin(t *testing.T, n *network) {
 	// The guide's commands resume automatic rollouts.
 	require.Equal(t, "1000", n.kubectl(t, "get", "statefulset/validator", "-o", "jsonpath={.spec.updateStrategy.rollingUpdate.partition}"))
 	resume := n.guideBlock(t, "upgrade-rollcall.md", "Restore the update strategy", "sh")
-	sh(t, strings.NewReplacer("NETWORK", n.resourceName(), "NAME", "validator").Replace(resume))
+	sh(t, strings.NewReplacer("NETWORK", n.resourceName(), "NAME", "validator").Replace(strings.TrimSpace(resume)))
 	require.Equal(t, "0", n.kubectl(t, "get", "statefulset/validator", "-o", "jsonpath={.spec.updateStrategy.rollingUpdate.partition}"))
 }
 

@@ -75,10 +75,10 @@ func adoptPredictsOperations(t *testing.T, s *adoptSite) {
 
 	s.installRollcall(t, adoptHelm4, false)
 	older := bytes.ReplaceAll([]byte(s.kubectl(t, "get", "--raw", schemaPath)), []byte(`"followers"`), []byte(`"unrelated"`))
-	require.Regexp(t, "(?s)the CRDs are older than this plugin.*pause the rollouts of alice-chaind,", s.adopt(t, withSchema(t, older)))
-	require.Empty(t, s.resource(t).Spec.Workload.Followers)
+	require.Contains(t, s.run(t, fault.Config, "adopt", "--yes", withSchema(t, older)), "the CRDs are older than this plugin")
+	require.Empty(t, s.adopted(t))
 
-	require.Contains(t, s.adopt(t), "pause the rollouts of sentry-chaind")
+	require.Regexp(t, "pause the rollouts of alice-chaind,.* sentry-chaind", s.adopt(t))
 	require.Len(t, s.resource(t).Spec.Workload.Followers, 2)
 	require.Len(t, s.resource(t).Spec.Chain.Witnesses, 2)
 	require.Contains(t, s.adopt(t, "--pause-rollouts"), "Nothing to add")

@@ -42,6 +42,9 @@ rules:
       - genesis
       - genesis.rollcall-rejected
       - genesis.rollcall-working
+      - sentries
+      - sentries.rollcall-rejected
+      - sentries.rollcall-working
       - start
       - start.rollcall-rejected
       - start.rollcall-working
