@@ -9,6 +9,7 @@ namespace=$1-chain
 out=$here/../../out/$namespace
 
 CANDIDATE=validator-4 "$here/../sentries/prepare.sh" "$namespace"
+kubectl -n "$namespace" create secret generic validator-4-operator --from-file "operator.mnemonic=$out/validator-4.mnemonic"
 demo-chain init rpc-0 --home "$out/rpc-0" >/dev/null 2>&1
 kubectl -n "$namespace" create secret generic rpc-0-keys --from-file "$out/rpc-0/config/node_key.json"
 address() { echo "$(demo-chain comet show-node-id --home "$out/$1")@p2p-$1:26656"; }
