@@ -79,15 +79,18 @@ func (d *demo) useStockArgo(t *testing.T) {
 	const controller = "deployment/workflow-controller"
 	d.ok(t, "kubectl", "-n", "argo", "set", "env", controller, "DEFAULT_REQUEUE_TIME-")
 	d.ok(t, "kubectl", "-n", "argo", "rollout", "status", controller, "--timeout=2m")
-	t.Cleanup(func() { shell(t, "kubectl -n argo rollout undo "+controller) })
+	t.Cleanup(func() {
+		require.NoError(t, runScript(context.WithoutCancel(t.Context()), "kubectl -n argo rollout undo "+controller))
+	})
 }
 
-// replaceWithDevnet replaces the demo with a default devnet of the same name. It has no reconcile, which would race with the script.
+// replaceWithDevnet replaces the demo with a default devnet in its namespace. It has no reconcile, which would race with the script.
 func (d *demo) replaceWithDevnet(t *testing.T) {
 	t.Helper()
 	d.ok(t, "kubectl", "delete", "namespace", namespace)
 	d.ok(t, "sh", "-c", `kubectl rollcall new devnet --chain demo-chain --name "$0" --without-reconcile --image "$1" --node-image "$1" --rollcall-image "$2" |
 		kubectl apply -f -`, namespace, chainImage, rollcallImage)
+	d.objectName = namespace // a devnet and its namespace have one name
 	d.settledChain(t, 4)
 }
 
@@ -118,7 +121,8 @@ var submittedRun = regexp.MustCompile(`(?m)^(workflow|job) (\S+): `)
 func (d *demo) byPlugin(t *testing.T, to int, flags ...string) time.Duration {
 	t.Helper()
 	start := time.Now()
-	out := d.ok(t, "kubectl", pluginArgs(append([]string{"scale", strconv.Itoa(to)}, flags...)...)...)
+	args := withDetails(append([]string{"scale", strconv.Itoa(to)}, flags...))
+	out := d.ok(t, "kubectl", append([]string{"rollcall", "-n", namespace}, args...)...)
 	end := time.Now()
 
 	name := submittedRun.FindStringSubmatch(out)
@@ -131,7 +135,7 @@ func (d *demo) byPlugin(t *testing.T, to int, flags ...string) time.Duration {
 func (d *demo) bySubmit(t *testing.T, to int) time.Duration {
 	t.Helper()
 	start := time.Now()
-	w := d.submit(t, map[int]string{5: "scale-up", 4: "scale-down"}[to], to, "network="+networkName)
+	w := d.submit(t, map[int]string{5: "scale-up", 4: "scale-down"}[to], to, "network="+d.objectName)
 	end := w.submitted.Add(w.wait(t).succeeded(t).took)
 	d.reportSteps(t, runs.Run{Kind: "workflow", Name: w.name}, to, start, end)
 	return end.Sub(start)
