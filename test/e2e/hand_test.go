@@ -5,6 +5,7 @@ package e2e
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net/http/httptest"
 	"net/http/httputil"
 	"slices"
@@ -15,6 +16,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 
+	"github.com/rollcall-dev/rollcall/internal/census"
 	chainapi "github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/adapters"
 	"github.com/rollcall-dev/rollcall/internal/keys"
@@ -50,6 +52,11 @@ func (d *demo) tx(t *testing.T, ordinal int, what string) {
 	n := d.resource(t)
 	s, err := d.kube.CoreV1().Secrets(namespace).Get(request(t), fmt.Sprintf("%s-%d-keys", statefulSet, ordinal), metav1.GetOptions{})
 	require.NoError(t, err)
+	if name := census.OperatorSecretName(n, ordinal); name != "" {
+		operator, err := d.kube.CoreV1().Secrets(namespace).Get(request(t), name, metav1.GetOptions{})
+		require.NoError(t, err)
+		maps.Copy(s.Data, operator.Data)
+	}
 	k, err := keys.Load(s.Data, "the Secret", ordinal, keys.Entries{Consensus: n.Spec.Keys.ConsensusEntry, Operator: n.Spec.Keys.OperatorEntry})
 	require.NoError(t, err)
 	o := chainapi.Origin{Run: "hand", CheckLock: func(context.Context) error { return nil }}
