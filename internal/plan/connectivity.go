@@ -373,7 +373,7 @@ func NextRestartToReconnect(vnet *v1alpha1.ValidatorNetwork, observed *census.Ce
 }
 
 // IsolatedGroups returns the groups of nodes that cannot be contributing to blocks: a group has no peer outside itself,
-// and too little power to commit blocks alone. power has the validators' voting power by ordinal. The nodes in stopped
+// and cannot commit blocks alone. power has the validators' voting power by ordinal. The nodes in stopped
 // respond, but relay nothing, and are in no group.
 func IsolatedGroups(layout roster.Layout, connections mesh.Mesh, power map[int]int64, total int64, stopped ...int) (groups []roster.Ordinals) {
 	for _, group := range connections.AssumingAllSynced().ConnectedGroups(mesh.OutsideConnected, stopped...) {
@@ -381,7 +381,9 @@ func IsolatedGroups(layout roster.Layout, connections mesh.Mesh, power map[int]i
 		for _, ordinal := range layout.ValidatorsOf(group.Ordinals) {
 			groupPower.Live += power[ordinal]
 		}
-		if !group.HasOutsidePeer && !groupPower.HasQuorum() {
+		// CometBFT leaves block sync only after it has compared its height with a peer's.
+		waitsForPeer := len(group.Ordinals) == 1 && connections[group.Ordinals[0]].Head.CatchingUp
+		if !group.HasOutsidePeer && (waitsForPeer || !groupPower.HasQuorum()) {
 			groups = append(groups, group.Ordinals)
 		}
 	}

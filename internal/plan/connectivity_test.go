@@ -145,6 +145,18 @@ func TestOnlyNodesThatCannotBeVotingAreCutOff(t *testing.T) {
 	}
 }
 
+func TestALoneNodeWithAQuorumIsCutOffOnlyInBlockSync(t *testing.T) {
+	t.Parallel()
+	power := map[int]int64{0: 30, 1: 70}
+	for catchingUp, want := range map[bool]string{false: "[[0]]", true: "[[0] [1]]"} {
+		_, c := connected("", "")
+		node := c.Mesh[1]
+		node.Head.CatchingUp = catchingUp
+		c.Mesh[1] = node
+		require.Equal(t, want, fmt.Sprint(IsolatedGroups(roster.Layout{}, c.Mesh, power, 100)))
+	}
+}
+
 func TestARefusalNamesTheStakeOfAValidatorThatNoQuorumCanSpare(t *testing.T) {
 	t.Parallel()
 	n, c := connected("1 2", "0 2", "0 1")

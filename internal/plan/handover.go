@@ -152,6 +152,12 @@ func MakeIncomingHandover(layout roster.Layout, handover KeyHandover, id chain.I
 	}
 }
 
+// HaltedChainError refuses a key change, such as "a handover", on a halted chain.
+func HaltedChainError(observed *census.Census, ordinal int, activity string) error {
+	return fault.New(fault.Refused, "%s for %s cannot start while the chain is halted at height %d", activity, observed.DisplayName(ordinal), observed.Height).
+		WithAdvice("find the cause with: %s", remedy.Doctor())
+}
+
 // checkDowntime returns an error if stopping a signing validator for downtimeBlocks would halt the chain, span a halt
 // height, or get the validator jailed. missableBlocks is negative if it is unknown. activity names the operation in
 // messages, such as "a handover".
@@ -159,9 +165,7 @@ func checkDowntime(
 	vnet *v1alpha1.ValidatorNetwork, observed *census.Census, validator *census.Validator, missableBlocks, downtimeBlocks int64, activity string,
 ) error {
 	if observed.IsHalted() {
-		return fault.New(fault.Refused, "%s for %s cannot start while the chain is halted at height %d",
-			activity, observed.DisplayName(validator.Ordinal), observed.Height).
-			WithAdvice("find the cause with: %s", remedy.Doctor())
+		return HaltedChainError(observed, validator.Ordinal, activity)
 	}
 	// This also applies to a halt height that was abandoned. A node that already has the upgrade's image diverges there,
 	// and the quorum check below has counted on its vote.

@@ -92,6 +92,9 @@ func (f *Planner) rollbackRevision(node int) string {
 	isDownWithoutPower := entry != nil && entry.Power == 0 && !workload.IsReady(state.Pod)
 	switch {
 	case mustNotUndoPodRevision && !f.isSuperseded(node, state.PodRevision):
+		if crashes && f.recordedRevision(node) != state.PodRevision && !f.revisionCanStart(node) {
+			return state.TemplateRevision // the only revision that it may return to has never worked
+		}
 		return state.PodRevision
 	case f.isSuperseded(node, proven), (crashes || isDownWithoutPower) && sharesSet && f.decisionFor(node).baseWorks:
 		return f.BaseRevision(node)

@@ -85,9 +85,14 @@ func TestARestartWithoutRollbackBindsANodeOnceItsPodHasTheRevision(t *testing.T)
 
 func TestNoFallbackCrossesAStalledRecovery(t *testing.T) {
 	t.Parallel()
-	f := world{pods: "bbb", proven: "bba", crashes: true, each: true}.facts()
-	f.vnet.Status.Roster[2].Transition = &v1alpha1.Transition{Kind: v1alpha1.TransitionRecover, FromRevision: "a2", ToRevision: "b2", NoRollback: true}
-	require.Equal(t, "b2", f.RestartTarget(2, RestartRequest{DeploysTemplate: true}).FromRevision)
+	fallback := func(proven string, crashes bool) string {
+		f := world{pods: "bbb", proven: proven, crashes: crashes, each: true}.facts()
+		f.vnet.Status.Roster[2].Transition = &v1alpha1.Transition{Kind: v1alpha1.TransitionRecover, FromRevision: "a2", ToRevision: "b2", NoRollback: true}
+		return f.RestartTarget(2, RestartRequest{DeploysTemplate: true}).FromRevision
+	}
+	require.Equal(t, "b2", fallback("bba", false), "the recovery's revision runs")
+	require.Equal(t, "b2", fallback("bbb", true), "the recovery's revision has worked before")
+	require.Equal(t, "t2", fallback("bba", true), "the recovery's revision has never worked, so the node keeps the template")
 }
 
 func TestACrashedMigrationSpreadsOnlyIfTheOtherNodesCrashAlike(t *testing.T) {

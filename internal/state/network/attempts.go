@@ -181,3 +181,9 @@ func PruneAttempts(n *v1alpha1.ValidatorNetwork, neededOperations []string, stal
 func SetRepairStalled(n *v1alpha1.ValidatorNetwork, advice remedy.Advice) bool {
 	return setConditionForReason(n, v1alpha1.ConditionStalled, !advice.IsEmpty(), v1alpha1.ReasonRepairStalled, advice)
 }
+
+// ClearTransientStall clears a Stalled condition that reports a transient failure. Call it if the failed repair is no
+// longer needed, because no later run then replaces the message. It reports whether the status has changed.
+func ClearTransientStall(n *v1alpha1.ValidatorNetwork) bool {
+	return setConditionForReason(n, v1alpha1.ConditionStalled, false, fault.Transient.String(), remedy.None)
+}

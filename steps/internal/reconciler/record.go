@@ -3,6 +3,8 @@ package reconciler
 import (
 	"context"
 	"errors"
+	"slices"
+	"strings"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -75,6 +77,9 @@ func reviewProgress(n *v1alpha1.ValidatorNetwork, observed *census.Census, repor
 	retryExpired := network.FinalizeFailureIfRetryOverdue(n, now)
 	upgradeWithdrawn := upgrade.ClearStalledIfWithdrawn(n, observed)
 	attemptsChanged := network.PruneAttempts(n, report.NeededOperations, report.StallAdvice)
+	if last := n.Status.LastOperation; last != nil && strings.HasPrefix(last.Reason, step.DriftReasonPrefix) && !slices.Contains(report.NeededOperations, last.Type) {
+		attemptsChanged = network.ClearTransientStall(n) || attemptsChanged
+	}
 	// If a repair is about to start, record its attempt in this write, so that recordAttempt need not write again.
 	if report.Repair != nil && report.Backoff == 0 {
 		network.BeginAttempt(n, report.Work)

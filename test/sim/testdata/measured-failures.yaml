@@ -40,20 +40,21 @@
 - seed: 2027050510
   invariant: I10
   kind: fault
+  fixed: stalled-handover-on-a-halted-chain
   cause: >-
-    Three keys are missing, and the chain is halted. Stalled advises a handover, which the halt refuses. See failures/stalled-handover-on-a-halted-
-    chain.
+    On a halted chain, a handover advised the removal of the private key, and was then refused for the halt.
 - seed: 2027050731
   invariant: I10
   kind: fault
+  fixed: pause-with-peers-by-pod-name
   cause: >-
-    The restarted validator of two has no peer because of a cached address. It is rolled back without a redial, and the template is blamed. See
-    failures/pause-with-peers-by-pod-name.
+    The restarted validator of two had no peer because of a cached address. It was rolled back without a redial, and the template was blamed.
 - seed: 2027050734
   invariant: I10
   kind: fault
+  fixed: stalled-after-a-missed-halt-height
   cause: >-
-    Stalled keeps the transient error of a repair that is no longer needed. See failures/stalled-after-a-missed-halt-height.
+    Stalled kept the transient error of a repair that was no longer needed.
 - seed: 2027050817
   invariant: I2
   kind: simulator
@@ -79,14 +80,15 @@
 - seed: 2027051525
   invariant: I10
   kind: fault
+  fixed: crashing-template-on-a-halted-chain
   cause: >-
-    After a roll without a rollback on a halted chain, a later rollback returns to the crashing template, and no advice names the template. See
-    failures/crashing-template-on-a-halted-chain.
+    After a roll without a rollback on a halted chain, a later rollback returned to the crashing template.
 - seed: 2027051627
   invariant: I10
   kind: fault
+  fixed: resync-under-a-crashing-template
   cause: >-
-    A resync fails because of the pod template, and advises another source. See failures/resync-under-a-crashing-template.
+    A rollback returned to a template that had never worked, so the resync failed too.
 - seed: 2027051653
   invariant: I3
   kind: limit

@@ -67,17 +67,20 @@ func planKeyHandover(ctx context.Context, s *step.Session, request Request, ordi
 		return step.Result{}, fault.New(fault.Config, "a minimum signing height (floor) applies only to the destination network").
 			WithAdvice("run the handover in the destination network with --in (in a workflow: -p side=in)")
 	}
+	observed, err := planning.TakeCensus(ctx, s)
+	if err != nil {
+		return step.Result{}, err
+	}
 	if !keysByOrdinal[ordinal].HasRemoteSigner {
+		if observed.IsHalted() { // the chain may need this key to resume, so do not advise its removal
+			return step.Result{}, plan.HaltedChainError(observed, ordinal, "a handover")
+		}
 		return step.Result{}, fault.New(fault.Config,
 			"%s still holds the consensus key of %s: its next pod would sign in addition to the new signer", keysByOrdinal[ordinal].Source,
 			s.Layout.DisplayName(ordinal)).
 			WithAdvice("%s, which holds only the public key, and %s; keep the private key for the new signer%s",
 				remedy.RemovePrivateKey.WithText("replace the entry %s with %s",
 					s.Network.Spec.Keys.ConsensusEntry, s.Network.Spec.Keys.PublicEntry), remedy.RunAgain, secretDeployerAdvice(ctx, s, ordinal))
-	}
-	observed, err := planning.TakeCensus(ctx, s)
-	if err != nil {
-		return step.Result{}, err
 	}
 	planned := plan.KeyHandover{Ordinal: ordinal, Side: string(s.Common.Side)}
 	previousPlan, err := plan.FromStatus(s.Network.Status.LastOperation)
