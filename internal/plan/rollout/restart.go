@@ -2,6 +2,7 @@ package rollout
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
@@ -91,10 +92,9 @@ func (f *Planner) rollbackRevision(node int) string {
 	entry, crashes, sharesSet := network.RosterEntryOf(f.vnet, node), workload.IsCrashLooping(state.Pod), f.states.SharesStatefulSet(node)
 	isDownWithoutPower := entry != nil && entry.Power == 0 && !workload.IsReady(state.Pod)
 	switch {
+	case crashes && f.hasFailedMigration(node): // the only revision that it may return to has never worked
+		return state.TemplateRevision
 	case mustNotUndoPodRevision && !f.isSuperseded(node, state.PodRevision):
-		if crashes && f.recordedRevision(node) != state.PodRevision && !f.revisionCanStart(node) {
-			return state.TemplateRevision // the only revision that it may return to has never worked
-		}
 		return state.PodRevision
 	case f.isSuperseded(node, proven), (crashes || isDownWithoutPower) && sharesSet && f.decisionFor(node).baseWorks:
 		return f.BaseRevision(node)
@@ -107,6 +107,12 @@ func (f *Planner) rollbackRevision(node int) string {
 		return cmp.Or(f.recordedRevision(node), proven)
 	}
 	return proven
+}
+
+// hasFailedMigration reports whether a node cannot start with a revision that was rolled without a rollback, and with which no node has worked.
+func (f *Planner) hasFailedMigration(node int) bool {
+	hasWorked := slices.Contains(slices.Collect(maps.Values(f.vnet.Status.ProvenRevisions)), f.states.ByOrdinal[node].PodRevision)
+	return f.mayHaveMigrated(node) && !hasWorked && !f.revisionCanStart(node)
 }
 
 // leavesPrematureImage reports whether the pod template replaces the image of a future upgrade on a validator without

@@ -85,14 +85,21 @@ func TestARestartWithoutRollbackBindsANodeOnceItsPodHasTheRevision(t *testing.T)
 
 func TestNoFallbackCrossesAStalledRecovery(t *testing.T) {
 	t.Parallel()
-	fallback := func(proven string, crashes bool) string {
-		f := world{pods: "bbb", proven: proven, crashes: crashes, each: true}.facts()
-		f.vnet.Status.Roster[2].Transition = &v1alpha1.Transition{Kind: v1alpha1.TransitionRecover, FromRevision: "a2", ToRevision: "b2", NoRollback: true}
+	f := world{pods: "bbb", proven: "bba", crashes: true, each: true}.facts()
+	f.vnet.Status.Roster[2].Transition = &v1alpha1.Transition{Kind: v1alpha1.TransitionRecover, FromRevision: "a2", ToRevision: "b2", NoRollback: true}
+	require.Equal(t, "b2", f.RestartTarget(2, RestartRequest{DeploysTemplate: true}).FromRevision)
+}
+
+func TestNoFallbackIsAMigrationThatHasNeverWorked(t *testing.T) {
+	t.Parallel()
+	fallback := func(w world) string {
+		f := w.facts()
+		f.vnet.Status.Roster[2].Transition = &v1alpha1.Transition{Kind: v1alpha1.TransitionRestart, FromRevision: "a", ToRevision: "b", NoRollback: true}
 		return f.RestartTarget(2, RestartRequest{DeploysTemplate: true}).FromRevision
 	}
-	require.Equal(t, "b2", fallback("bba", false), "the recovery's revision runs")
-	require.Equal(t, "b2", fallback("bbb", true), "the recovery's revision has worked before")
-	require.Equal(t, "t2", fallback("bba", true), "the recovery's revision has never worked, so the node keeps the template")
+	require.Equal(t, "t", fallback(world{pods: "aab", proven: "aaa", crashes: true}), "the node keeps the template")
+	require.Equal(t, "b", fallback(world{pods: "aab", proven: "aaa"}), "the migration runs")
+	require.Equal(t, "b", fallback(world{pods: "abb", proven: "aba", crashes: true}), "the migration has worked on another node")
 }
 
 func TestACrashedMigrationSpreadsOnlyIfTheOtherNodesCrashAlike(t *testing.T) {
