@@ -2,7 +2,7 @@
 #   docker build -f images/demo-chain/Dockerfile -t rollcall-demo-chain:dev .
 # from the top folder. The root file system comes from the same image.sh as in a
 # build without an engine.
-ARG GO_VERSION=1.26.8
+ARG GO_VERSION=1.27.5
 FROM golang:${GO_VERSION} AS build
 WORKDIR /src
 COPY go.mod go.sum ./

@@ -1,7 +1,7 @@
 # Builds the rollcall image with a container engine. Run from the repository root:
 #   docker build -f images/rollcall/Dockerfile -t rollcall:dev .
 # image.sh creates the root file system, so the files match those of a build without an engine.
-ARG GO_VERSION=1.26.8
+ARG GO_VERSION=1.27.5
 FROM golang:${GO_VERSION} AS build
 WORKDIR /src
 COPY go.mod go.sum ./

@@ -9,6 +9,8 @@ import (
 	"github.com/sethvargo/go-retry"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	utilnet "k8s.io/apimachinery/pkg/util/net"
+
+	"github.com/rollcall-dev/rollcall/internal/backoff"
 )
 
 // A failed request is retried up to three times: immediately, after 0.2 seconds, and after another 0.4 seconds. These
@@ -37,7 +39,7 @@ func RetryIdempotentWrite(ctx context.Context, write func() error) error {
 	if !IsBriefFailure(firstErr) {
 		return firstErr
 	}
-	err := retry.Do(ctx, retry.WithMaxRetries(retryPauseCount, retry.NewExponential(firstRetryPause)), func(context.Context) error {
+	err := backoff.Retry(ctx, retry.WithMaxRetries(retryPauseCount, retry.NewExponential(firstRetryPause)), func(context.Context) error {
 		err := write()
 		if IsBriefFailure(err) {
 			return retry.RetryableError(err)

@@ -13,6 +13,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rollcall-dev/rollcall/internal/backoff"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
@@ -83,7 +84,7 @@ func (w *Workflows) AwaitStart(ctx context.Context, run Run, options FollowOptio
 		return nil
 	}
 	start, reported := time.Now(), false
-	return retry.Do(ctx, retry.NewConstant(startPollInterval), func(ctx context.Context) error {
+	return backoff.Retry(ctx, retry.NewConstant(startPollInterval), func(ctx context.Context) error {
 		wf, err := w.get(ctx, run.Name)
 		switch {
 		case apierrors.IsNotFound(err):

@@ -15,6 +15,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/utils/ptr"
 
+	"github.com/rollcall-dev/rollcall/internal/backoff"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/operation"
@@ -89,7 +90,7 @@ func setVariables(c *corev1.Container, parameters map[string]string) {
 // Follow implements Runner.
 func (j Jobs) Follow(ctx context.Context, run Run, options FollowOptions) (outcome Outcome, err error) {
 	var lastErr error
-	err = retry.Do(ctx, retry.NewConstant(followInterval), func(ctx context.Context) error {
+	err = backoff.Retry(ctx, retry.NewConstant(followInterval), func(ctx context.Context) error {
 		job, err := j.Kube.BatchV1().Jobs(j.Namespace).Get(ctx, run.Name, metav1.GetOptions{})
 		if apierrors.IsNotFound(err) {
 			return run.deletedError()

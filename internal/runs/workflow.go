@@ -23,6 +23,7 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/utils/ptr"
 
+	"github.com/rollcall-dev/rollcall/internal/backoff"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/operation"
@@ -183,7 +184,7 @@ func (w *Workflows) Follow(ctx context.Context, run Run, options FollowOptions) 
 	notify := options.notifier()
 	var finished *wfv1.Workflow
 	var lastErr error
-	err := retry.Do(ctx, retry.NewConstant(followInterval), func(ctx context.Context) error {
+	err := backoff.Retry(ctx, retry.NewConstant(followInterval), func(ctx context.Context) error {
 		wf, err := w.get(ctx, run.Name)
 		if apierrors.IsNotFound(err) {
 			return run.deletedError()

@@ -8,6 +8,7 @@ import (
 
 	"github.com/sethvargo/go-retry"
 
+	"github.com/rollcall-dev/rollcall/internal/backoff"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -79,7 +80,7 @@ func (w waitSpec) nextPollDelay(waited time.Duration) time.Duration {
 	if w.blocks != nil {
 		delay = max(delay, w.blocks.Interval()/20)
 	}
-	delay, _ = retry.WithJitterPercent(10, retry.NewConstant(max(delay, 1))).Next()
+	delay, _ = retry.WithJitterPercent(10, retry.NewConstant(max(delay, 1)))(0)
 	if remaining := w.limit.MinDuration - waited; remaining > 0 {
 		return min(delay, remaining)
 	}
@@ -143,10 +144,10 @@ func (s *Session) wait(ctx context.Context, spec waitSpec, poll Poll) error {
 	waited := func() time.Duration { return s.Now().Sub(start) }
 	// This backoff only decides when the loop ends; its delay is one nanosecond. The real pause is the select below,
 	// because an event must be able to cut the pause short, which the retry package does not support.
-	untilLimit := retry.BackoffFunc(func() (time.Duration, bool) {
+	untilLimit := func(uint64) (time.Duration, bool) {
 		return 1, spec.isTimeUp(waited(), time.Since(state.lastProgressAt))
-	})
-	err := retry.Do(ctx, untilLimit, func(ctx context.Context) error {
+	}
+	err := backoff.Retry(ctx, untilLimit, func(ctx context.Context) error {
 		if !isFirstPoll {
 			select {
 			case <-ctx.Done():

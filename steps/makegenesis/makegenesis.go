@@ -29,6 +29,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/backoff"
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/genesis"
 	"github.com/rollcall-dev/rollcall/internal/concurrent"
 	"github.com/rollcall-dev/rollcall/internal/fault"
@@ -228,7 +229,7 @@ func setReplicas(ctx context.Context, clients *kube.Clients, set *appsv1.Statefu
 
 // retryFor repeats attempt while it returns a retryable error, for at most timeout.
 func retryFor(ctx context.Context, timeout time.Duration, attempt func(context.Context) error) error {
-	return retry.Do(ctx, retry.WithMaxDuration(timeout, retry.NewConstant(500*time.Millisecond)), attempt)
+	return backoff.Retry(ctx, backoff.Within(timeout, retry.NewConstant(500*time.Millisecond)), attempt)
 }
 
 // checkNetwork returns an error if the spec does not allow generating a genesis.

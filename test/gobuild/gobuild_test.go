@@ -16,7 +16,7 @@ import (
 func program(t *testing.T) Target {
 	t.Helper()
 	dir := t.TempDir()
-	write(t, dir, "p/go.mod", "module example.com/hello\n\ngo 1.26\n")
+	write(t, dir, "p/go.mod", "module example.com/hello\n\ngo 1.27\n")
 	write(t, dir, "p/main.go", "package main\n\nfunc main() { print(said, to) }\n")
 	write(t, dir, "p/said.go", "package main\n\nconst said = \"hello\"\n\nvar to = \"\"\n")
 	write(t, dir, "else/said.go", "package main\n\nconst said = \"hello from elsewhere\"\n\nvar to = \"\"\n")

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/sethvargo/go-retry"
+
+	"github.com/rollcall-dev/rollcall/internal/backoff"
 )
 
 // checkLimit bounds one look at a condition, on a busy machine.
@@ -20,7 +22,7 @@ const checkLimit = 30 * time.Second
 // may fail the test itself. It works in a cleanup, too.
 func Until(t testing.TB, limit, every time.Duration, what string, check func(context.Context) error) {
 	t.Helper()
-	err := retry.Do(context.Background(), retry.WithMaxDuration(limit, retry.NewConstant(every)), func(ctx context.Context) error {
+	err := retry.Do(context.Background(), backoff.Within(limit, retry.NewConstant(every)), func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, checkLimit)
 		defer cancel()
 		return retry.RetryableError(check(ctx))

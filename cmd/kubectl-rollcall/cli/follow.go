@@ -18,6 +18,7 @@ import (
 	typedcorev1 "k8s.io/client-go/kubernetes/typed/core/v1"
 	"k8s.io/client-go/rest"
 
+	"github.com/rollcall-dev/rollcall/internal/backoff"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
@@ -195,7 +196,7 @@ func printImageTest(progress *steplog.Progress, image string, pod corev1.PodSpec
 // openLog opens a container's log as soon as the container has started. Until then, the kubelet responds with 400 Bad Request, and openLog
 // retries. For an evicted or rejected pod that response is permanent, so openLog gives up once the pod has finished.
 func openLog(ctx context.Context, pods typedcorev1.PodInterface, pod *corev1.Pod, container string) (r io.ReadCloser, err error) {
-	err = retry.Do(ctx, retry.NewConstant(startPollInterval), func(ctx context.Context) error {
+	err = backoff.Retry(ctx, retry.NewConstant(startPollInterval), func(ctx context.Context) error {
 		r, err = pods.GetLogs(pod.Name, &corev1.PodLogOptions{Container: container, Follow: true}).Stream(ctx)
 		if !apierrors.IsBadRequest(err) || workload.IsFinished(pod) {
 			return err

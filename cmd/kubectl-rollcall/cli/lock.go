@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/duration"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/backoff"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/lock"
@@ -66,7 +67,7 @@ func awaitLock(ctx context.Context, networkLock *lock.Lock, limit time.Duration,
 		progress.ShowWait("lock", steplog.WaitState{Text: state.Summary()}, "waiting: "+state.Summary())
 		return retry.RetryableError(lockHeldError(fmt.Sprint("the lock is still held after ", limit), state))
 	}
-	err := retry.Do(ctx, retry.WithMaxDuration(limit, retry.NewConstant(time.Second)), poll)
+	err := backoff.Retry(ctx, backoff.Within(limit, retry.NewConstant(time.Second)), poll)
 	return state.Info, err
 }
 

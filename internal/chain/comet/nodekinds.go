@@ -8,6 +8,7 @@ import (
 
 	"github.com/sethvargo/go-retry"
 
+	"github.com/rollcall-dev/rollcall/internal/backoff"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 )
 
@@ -51,7 +52,7 @@ func (c *Client) retryIfThirdParty(ctx context.Context, endpoint chain.Endpoint,
 		return request()
 	}
 	var lastErr error
-	err := retry.Do(ctx, retry.WithMaxRetries(thirdPartyRetries, retry.NewExponential(thirdPartyRetryPause)), func(context.Context) error {
+	err := backoff.Retry(ctx, retry.WithMaxRetries(thirdPartyRetries, retry.NewExponential(thirdPartyRetryPause)), func(context.Context) error {
 		lastErr = request()
 		if errors.Is(lastErr, retryOn) {
 			return retry.RetryableError(lastErr)

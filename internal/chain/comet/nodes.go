@@ -11,6 +11,7 @@ import (
 
 	"github.com/sethvargo/go-retry"
 
+	"github.com/rollcall-dev/rollcall/internal/backoff"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
@@ -155,8 +156,8 @@ func (n *Nodes) clearVerified(endpoint chain.Endpoint) {
 // TryEndpoints calls query with the endpoint that responded last. After a retryable error it tries the other
 // endpoints. query must be safe to repeat.
 func (n *Nodes) TryEndpoints(ctx context.Context, query func(ctx context.Context, endpoint chain.Endpoint) error) error {
-	backoff := retry.WithMaxRetries(maxRounds-1, retry.NewConstant(roundPause))
-	err := retry.Do(ctx, backoff, func(ctx context.Context) error {
+	waits := retry.WithMaxRetries(maxRounds-1, retry.NewConstant(roundPause))
+	err := backoff.Retry(ctx, waits, func(ctx context.Context) error {
 		err := n.tryEach(ctx, query)
 		if fault.HasCode(err, fault.Transient) && ctx.Err() == nil {
 			return retry.RetryableError(err)

@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	utiljson "k8s.io/apimachinery/pkg/util/json"
 
+	"github.com/rollcall-dev/rollcall/internal/backoff"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
@@ -106,7 +107,7 @@ func (w deployment) recreate(ctx context.Context, replacement Replacement, auth 
 	if err != nil {
 		return err
 	}
-	return retry.Do(ctx, retry.WithMaxDuration(controllerTimeout, retry.NewConstant(100*time.Millisecond)), func(ctx context.Context) error {
+	return backoff.Retry(ctx, backoff.Within(controllerTimeout, retry.NewConstant(100*time.Millisecond)), func(ctx context.Context) error {
 		d, err := w.get(ctx)
 		if err != nil {
 			return err

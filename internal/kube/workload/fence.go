@@ -9,6 +9,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/rollcall-dev/rollcall/internal/backoff"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
@@ -67,8 +68,8 @@ func Unfence(ctx context.Context, clients *kube.Clients, name string, auth Write
 	if err != nil || set == nil {
 		return false, err
 	}
-	backoff := retry.WithMaxDuration(terminationSlack, retry.NewConstant(200*time.Millisecond))
-	return true, retry.Do(ctx, backoff, func(ctx context.Context) error {
+	waits := backoff.Within(terminationSlack, retry.NewConstant(200*time.Millisecond))
+	return true, backoff.Retry(ctx, waits, func(ctx context.Context) error {
 		set, err := w.Get(ctx)
 		if err != nil || isStatusCurrent(set) && set.Status.Replicas == 0 {
 			return err

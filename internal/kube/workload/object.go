@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/rollcall-dev/rollcall/internal/backoff"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
 	"github.com/rollcall-dev/rollcall/internal/kube"
@@ -36,9 +37,9 @@ func (w tokenCheckedObject[T]) change(
 	ctx context.Context, verb string, auth WriteAuth, mutate func(T) (spec map[string]any, annotations map[string]string, _ error),
 ) (result T, err error) {
 	var zero T
-	backoff := retry.WithMaxRetries(conflictRetries, retry.WithJitter(20*time.Millisecond, retry.NewConstant(50*time.Millisecond)))
+	waits := retry.WithMaxRetries(conflictRetries, retry.WithJitter(20*time.Millisecond, retry.NewConstant(50*time.Millisecond)))
 	mayHaveApplied := false // an earlier patch has failed in a way that leaves its outcome unknown
-	err = retry.Do(ctx, backoff, func(ctx context.Context) error {
+	err = backoff.Retry(ctx, waits, func(ctx context.Context) error {
 		current, err := w.get(ctx)
 		if err != nil {
 			return err

@@ -15,6 +15,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rollcall-dev/rollcall/internal/backoff"
 	"github.com/rollcall-dev/rollcall/internal/concurrent"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/guardswitch"
@@ -200,7 +201,7 @@ func (w *statefulSet) recreate(ctx context.Context, pods []Replacement, revision
 func (w *statefulSet) restoreStrategy(ctx context.Context, reason OnDeleteReason, auth WriteAuth) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), restoreStrategyTimeout)
 	defer cancel()
-	return retry.Do(ctx, retry.WithMaxDuration(restoreStrategyTimeout/2, retry.NewConstant(time.Second)), func(ctx context.Context) error {
+	return backoff.Retry(ctx, backoff.Within(restoreStrategyTimeout/2, retry.NewConstant(time.Second)), func(ctx context.Context) error {
 		_, err := w.write(ctx, auth, func(*appsv1.StatefulSet) statefulSetWrite { return statefulSetWrite{strategy: &reason} })
 		if fault.HasCode(err, fault.Transient) && ctx.Err() == nil {
 			return retry.RetryableError(err)
@@ -302,7 +303,7 @@ func StuckTerminatingError(pod *corev1.Pod) error {
 // awaitSuccessor waits until a deleted pod's successor exists.
 func (w *statefulSet) awaitSuccessor(ctx context.Context, pod *corev1.Pod, auth WriteAuth) error {
 	startedAt, limit := time.Now(), terminationSlack
-	return retry.Do(ctx, retry.NewConstant(200*time.Millisecond), func(ctx context.Context) error {
+	return backoff.Retry(ctx, retry.NewConstant(200*time.Millisecond), func(ctx context.Context) error {
 		current, err := w.clients.Kube.CoreV1().Pods(w.clients.Namespace).Get(ctx, pod.Name, metav1.GetOptions{})
 		switch {
 		case apierrors.IsNotFound(err):

@@ -8,6 +8,7 @@ import (
 	"github.com/sethvargo/go-retry"
 	appsv1 "k8s.io/api/apps/v1"
 
+	"github.com/rollcall-dev/rollcall/internal/backoff"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
 	"github.com/rollcall-dev/rollcall/internal/guardswitch"
@@ -157,8 +158,8 @@ const controllerTimeout = time.Minute
 
 // awaitObserved returns the StatefulSet once its status describes its spec.
 func (w *statefulSet) awaitObserved(ctx context.Context) (*appsv1.StatefulSet, error) {
-	backoff := retry.WithMaxDuration(controllerTimeout, retry.NewConstant(50*time.Millisecond))
-	return retry.DoValue(ctx, backoff, func(ctx context.Context) (*appsv1.StatefulSet, error) {
+	waits := backoff.Within(controllerTimeout, retry.NewConstant(50*time.Millisecond))
+	return backoff.RetryValue(ctx, waits, func(ctx context.Context) (*appsv1.StatefulSet, error) {
 		set, err := w.Get(ctx)
 		if err != nil || isStatusCurrent(set) {
 			return set, err

@@ -59,7 +59,8 @@ func (l *Lock) Acquire(ctx context.Context, wait time.Duration) (*Hold, error) {
 	lockWaiter := l.newWaiter(ctx)
 	defer lockWaiter.stop()
 	backoff := retry.WithCappedDuration(time.Second, retry.NewExponential(50*time.Millisecond))
-	quickRetries := retry.WithMaxRetries(maxQuickRetries, retry.WithJitterPercent(50, backoff))
+	quickRetry := retry.WithJitterPercent(50, backoff)
+	var quickRetries uint64
 	var lastHolder *Info
 	for {
 		hold, info, err := l.tryAcquire(ctx)
@@ -76,8 +77,9 @@ func (l *Lock) Acquire(ctx context.Context, wait time.Duration) (*Hold, error) {
 			return nil, err
 		case err != nil:
 			// A lost race or a transient error has its own retry budget, independent of wait.
-			if delay, stop := quickRetries.Next(); !stop {
-				pause = delay
+			if quickRetries < maxQuickRetries {
+				pause, _ = quickRetry(quickRetries)
+				quickRetries++
 				break
 			}
 			if waited >= wait {

@@ -6,9 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/sethvargo/go-retry"
-
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/backoff"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
@@ -26,7 +25,7 @@ func (l *Lock) Attach(ctx context.Context) (*Hold, error) {
 		return nil, fault.New(fault.Config, "attach to lock %s: this run has no UID", l.name)
 	}
 	var hold *Hold
-	err := retry.Do(ctx, retry.WithMaxDuration(l.renewalInterval(), l.retryBackoff()), func(ctx context.Context) error {
+	err := backoff.Retry(ctx, backoff.Within(l.renewalInterval(), l.retryBackoff()), func(ctx context.Context) error {
 		readings := l.readAll(ctx, l.members)
 		if err := l.requireQuorum(readings); err != nil {
 			return retryIfTransient(err)

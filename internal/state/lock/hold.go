@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/backoff"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
@@ -181,7 +182,7 @@ func (h *Hold) Check(ctx context.Context) error {
 		return err
 	}
 	deadline := h.Deadline()
-	err := retry.Do(ctx, h.lock.retryBackoff(), func(ctx context.Context) error {
+	err := backoff.Retry(ctx, h.lock.retryBackoff(), func(ctx context.Context) error {
 		err := h.verifyOnce(ctx)
 		if fault.HasCode(err, fault.Transient) && h.lock.clock.Now().Before(deadline) {
 			return retry.RetryableError(err)
@@ -231,7 +232,7 @@ func (h *Hold) unverifiedHoldError(err error) error {
 // earlier.
 func (l *Lock) retryBackoff() retry.Backoff {
 	maxDelay := min(time.Second, l.ttl/30)
-	return retry.WithMaxDuration(l.ttl, retry.WithJitterPercent(30, retry.WithCappedDuration(maxDelay, retry.NewFibonacci(maxDelay/8+1))))
+	return backoff.Within(l.ttl, retry.WithJitterPercent(30, retry.WithCappedDuration(maxDelay, retry.NewFibonacci(maxDelay/8+1))))
 }
 
 // verifyOnce makes one attempt to confirm the hold: a renewal if one is due, and otherwise a read of the clusters.
@@ -427,7 +428,7 @@ func (h *Hold) Release(ctx context.Context) error {
 	if _, released := h.endState(); released {
 		return nil
 	}
-	err := retry.Do(ctx, retry.WithMaxDuration(h.lock.ttl/6, h.lock.retryBackoff()), func(ctx context.Context) error {
+	err := backoff.Retry(ctx, backoff.Within(h.lock.ttl/6, h.lock.retryBackoff()), func(ctx context.Context) error {
 		return retryIfTransient(h.releaseOnce(ctx))
 	})
 	if err != nil {

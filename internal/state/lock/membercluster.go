@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/rollcall-dev/rollcall/internal/backoff"
 	"github.com/rollcall-dev/rollcall/internal/textfile"
 
 	"github.com/sethvargo/go-retry"
@@ -154,8 +155,8 @@ func (m *memberCluster) compareAndSwap(
 	var firstUnconfirmedAt time.Time // when the first write with an unknown outcome was sent
 	var lastErr error                // the last API error, which is reported if ctx ends between two attempts
 	isFirstAttempt := true
-	backoff := retry.WithMaxRetries(4, retry.WithJitterPercent(50, retry.NewExponential(m.lock.ttl/500+time.Millisecond)))
-	object, err := retry.DoValue(ctx, backoff, func(ctx context.Context) (*v1alpha1.DeploymentLock, error) {
+	waits := retry.WithMaxRetries(4, retry.WithJitterPercent(50, retry.NewExponential(m.lock.ttl/500+time.Millisecond)))
+	object, err := backoff.RetryValue(ctx, waits, func(ctx context.Context) (*v1alpha1.DeploymentLock, error) {
 		if !isFirstAttempt {
 			object, err := m.get(ctx)
 			if err != nil {

@@ -33,6 +33,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/backoff"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
 	"github.com/rollcall-dev/rollcall/internal/kube"
@@ -411,8 +412,8 @@ func (s *Store) readAndUpdate(
 
 // retryConflicts repeats a read-modify-write attempt after a conflict.
 func (s *Store) retryConflicts(ctx context.Context, attempt func(context.Context) error) error {
-	backoff := retry.WithMaxRetries(conflictRetries, retry.WithJitter(20*time.Millisecond, retry.NewConstant(50*time.Millisecond)))
-	return retry.Do(ctx, backoff, func(ctx context.Context) error {
+	waits := retry.WithMaxRetries(conflictRetries, retry.WithJitter(20*time.Millisecond, retry.NewConstant(50*time.Millisecond)))
+	return backoff.Retry(ctx, waits, func(ctx context.Context) error {
 		err := attempt(ctx)
 		if apierrors.IsConflict(err) {
 			return retry.RetryableError(fault.New(fault.Transient, "update network %s: %w", s.name, err))

@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/rollcall-dev/rollcall/internal/backoff"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 )
@@ -69,7 +70,7 @@ var parameterReference = regexp.MustCompile(`workflow\.parameters(?:\.|\[(?:'|\\
 // It reads the Workflow from the API server, because Argo's variables do not distinguish a submitted
 // parameter from one of the controller's workflowDefaults.
 func CheckParameters(ctx context.Context, clients *kube.Clients, name string, dryRun bool, log *slog.Logger) error {
-	return retry.Do(ctx, retry.WithMaxDuration(statusTimeout, retry.NewConstant(statusPollInterval)), func(ctx context.Context) error {
+	return backoff.Retry(ctx, backoff.Within(statusTimeout, retry.NewConstant(statusPollInterval)), func(ctx context.Context) error {
 		w, err := readWorkflow(ctx, clients, name)
 		if apierrors.IsNotFound(err) || apierrors.IsForbidden(err) {
 			// Access to the Workflow is optional: a run can use a user's own service account, or have its Workflow in

@@ -12,6 +12,7 @@ import (
 
 	"github.com/sethvargo/go-retry"
 
+	"github.com/rollcall-dev/rollcall/internal/backoff"
 	chains "github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/comet"
 	"github.com/rollcall-dev/rollcall/internal/chain/cosmos"
@@ -83,7 +84,7 @@ func (n localNode) checkDoubleSign(ctx context.Context, timeout time.Duration, l
 	client := n.rpcClient() // it caches commits, so each attempt continues the previous one
 	var incompleteErr error
 	deadline := time.Now().Add(timeout)
-	return retry.Do(ctx, retry.WithMaxDuration(timeout, retry.NewConstant(retryInterval)), func(ctx context.Context) error {
+	return backoff.Retry(ctx, backoff.Within(timeout, retry.NewConstant(retryInterval)), func(ctx context.Context) error {
 		err := n.searchForOtherSigner(ctx, client)
 		// An incomplete answer keeps the node from starting. If it came from a public RPC node, it is remembered even if a later
 		// attempt gets no answer at all, because the public node is presumably still running. If it came from one of the network's own

@@ -18,6 +18,7 @@ import (
 
 	"github.com/sethvargo/go-retry"
 
+	"github.com/rollcall-dev/rollcall/internal/backoff"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
@@ -155,7 +156,7 @@ func (c Config) awaitPeers(ctx context.Context, info chainInfo, log *slog.Logger
 	var firstResolved time.Time
 	resolved := 0
 	hosts := hostsOf(info.initialPeers)
-	err := retry.Do(ctx, retry.WithMaxDuration(c.PeerTimeout, retry.NewConstant(pollInterval)), func(ctx context.Context) error {
+	err := backoff.Retry(ctx, backoff.Within(c.PeerTimeout, retry.NewConstant(pollInterval)), func(ctx context.Context) error {
 		resolved, lastErr = resolveHosts(ctx, hosts)
 		if resolved > 0 && firstResolved.IsZero() {
 			firstResolved = time.Now()

@@ -12,6 +12,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/backoff"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
 	"github.com/rollcall-dev/rollcall/internal/diag"
@@ -220,7 +221,7 @@ const revertRetries = 10
 // revertWithRetries calls RevertPods, and retries within this process. If the process failed instead, its Job or
 // Workflow would be retried only after a back-off, and the validator could be jailed in that time.
 func (r *Runner) revertWithRetries(ctx context.Context, ordinals roster.Ordinals) error {
-	return retry.Do(ctx, retry.WithMaxRetries(revertRetries, retry.NewConstant(time.Second)), func(ctx context.Context) error {
+	return backoff.Retry(ctx, retry.WithMaxRetries(revertRetries, retry.NewConstant(time.Second)), func(ctx context.Context) error {
 		err := r.RevertPods(ctx, ordinals)
 		if fault.HasCode(err, fault.Transient) && !errors.Is(err, workload.ErrClusterUnreadable) && ctx.Err() == nil {
 			return retry.RetryableError(err)

@@ -1,6 +1,6 @@
 module github.com/rollcall-dev/rollcall/test/daemons/atomoned
 
-go 1.26.8
+go 1.27.0
 
 tool github.com/atomone-hub/atomone/cmd/atomoned
 

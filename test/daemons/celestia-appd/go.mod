@@ -1,6 +1,6 @@
 module github.com/rollcall-dev/rollcall/test/daemons/celestia-appd
 
-go 1.26.8
+go 1.27.0
 
 tool github.com/celestiaorg/celestia-app/v6/cmd/celestia-appd
 

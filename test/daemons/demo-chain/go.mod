@@ -2,7 +2,7 @@
 // release.go go in place of the chain's own, all else is the same source.
 module github.com/rollcall-dev/rollcall/images/demo-chain
 
-go 1.26.8
+go 1.27.0
 
 require (
 	cosmossdk.io/api v1.1.0

@@ -1,6 +1,6 @@
 module github.com/rollcall-dev/rollcall/test/daemons/pocketd
 
-go 1.26.8
+go 1.27.0
 
 tool github.com/pokt-network/poktroll/cmd/pocketd
 

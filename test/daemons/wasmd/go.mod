@@ -1,6 +1,6 @@
 module github.com/rollcall-dev/rollcall/test/daemons/wasmd
 
-go 1.26.8
+go 1.27.0
 
 tool github.com/CosmWasm/wasmd/cmd/wasmd
 

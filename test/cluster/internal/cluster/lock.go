@@ -11,6 +11,7 @@ import (
 	"github.com/sethvargo/go-retry"
 	"golang.org/x/sys/unix"
 
+	"github.com/rollcall-dev/rollcall/internal/backoff"
 	"github.com/rollcall-dev/rollcall/test/cluster/internal/state"
 )
 
@@ -28,8 +29,8 @@ func lock(ctx context.Context, path string, busy func()) (func(), error) {
 	}
 	var held *os.File
 	told := false
-	backoff := retry.WithMaxDuration(lockLimit, retry.NewConstant(200*time.Millisecond))
-	err := retry.Do(ctx, backoff, func(context.Context) error {
+	waits := backoff.Within(lockLimit, retry.NewConstant(200*time.Millisecond))
+	err := retry.Do(ctx, waits, func(context.Context) error {
 		f, err := tryLock(path)
 		if errors.Is(err, errLocked) {
 			if !told {

@@ -12,6 +12,8 @@ import (
 
 	"github.com/sethvargo/go-retry"
 	"golang.org/x/sys/unix"
+
+	"github.com/rollcall-dev/rollcall/internal/backoff"
 )
 
 const cgroupFS = "/sys/fs/cgroup"
@@ -144,8 +146,8 @@ func RemoveCgroups(ctx context.Context, version int, name string) error {
 	}
 	for _, h := range all {
 		dir := filepath.Join(h, name)
-		backoff := retry.WithMaxDuration(limit, retry.NewConstant(50*time.Millisecond))
-		err := retry.Do(ctx, backoff, func(context.Context) error {
+		waits := backoff.Within(limit, retry.NewConstant(50*time.Millisecond))
+		err := retry.Do(ctx, waits, func(context.Context) error {
 			return retry.RetryableError(removeTree(dir))
 		})
 		if err != nil {
