@@ -37,7 +37,7 @@ func adoptHelmReleases(t *testing.T, s *adoptSite) {
 	s.awaitNodes(t, 4)
 
 	out := s.adopt(t)
-	require.Contains(t, out, "StatefulSets alice-chaind, bob-chaind restarts their pods without a quorum check")
+	require.Contains(t, out, "pause the rollouts of alice-chaind, bob-chaind")
 	spec := s.resource(t).Spec
 	require.Equal(t, v1alpha1.WorkloadSpec{
 		StatefulSet: "{name}-chaind", Names: []string{"alice", "bob", "carol", "dave"}, Nodes: []v1alpha1.NodeSpec{{Name: "dave", Secret: "migrated-2024"}},

@@ -232,7 +232,7 @@ func (s *gitOpsSite) changedConfigMap(t *testing.T) {
 		m, err := s.kube.CoreV1().ConfigMaps(s.namespace).Get(t.Context(), "start", metav1.GetOptions{})
 		return err == nil && strings.Contains(m.Data["start.sh"], "20ms")
 	})
-	require.Regexp(t, `ConfigMap start, and may run older settings; run: kubectl rollcall roll validator-0 .* rpc-0`, s.plugin(t, "status"))
+	require.Regexp(t, `ConfigMap start, and may run older settings;?\s+run: kubectl rollcall roll validator-0 .* rpc-0`, s.plugin(t, "status"))
 }
 
 // The crashing validator keeps its StatefulSet pinned, so a lost pod gets whatever template the tool applies.

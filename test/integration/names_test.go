@@ -120,6 +120,7 @@ func TestValidatorsByName(t *testing.T) {
 	t.Run("what runs is no wish", func(t *testing.T) {
 		require.NoError(t, w.Admin().AppsV1().StatefulSets(w.NS).Delete(t.Context(), "bob-node", metav1.DeleteOptions{}))
 		look := w.reconciler(t)
+		require.Contains(t, look(nil).is(t, 0).message.Message, "correction of the update strategy")
 		// On a busy machine a validator is late for some commits, which is reported as Silent.
 		n.Eventually("no drift", func(context.Context) error {
 			e := look(nil).is(t, 0)

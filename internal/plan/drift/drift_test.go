@@ -282,7 +282,7 @@ func TestWhatIsFoundAndWhatIsDone(t *testing.T) {
 		}},
 		"a rollout that is not paused": {
 			change: func(s *scene) { s.c.NodeStates.ByOrdinal[0] = workload.NodeState{ExpectsPod: true} },
-			found:  "RolloutUnpaused StatefulSet validator", repair: "resumption of an unfinished roll to 5 (0)",
+			found:  "RolloutUnpaused StatefulSet validator", repair: "correction of the update strategy to 5 (0)",
 		},
 		"a template of one that is retired": {change: func(s *scene) { s.retired(2).out(2, chain.Unstaked).old(2) }, found: "TemplateWaits StatefulSet validator"},
 		"a template before an upgrade": {change: func(s *scene) { s.waits(5).rolls().o.Upgrades.PlannedName = `upgrade "v2" at height 500` },

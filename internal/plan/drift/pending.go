@@ -73,6 +73,7 @@ func (f *finder) reportRequestedWork() (next *Repair) {
 	}
 	if f.observed != nil && (f.reportStrategies() || len(f.blockedPods) > 0) &&
 		mayRoll && !f.registerAndCheckDeferred(roll) {
+		roll.ForUpdateStrategy = next == nil && len(f.blockedPods) == 0
 		next = roll
 	}
 	return next

@@ -24,9 +24,14 @@ type Repair struct {
 	Changes int
 	// IsResumption is true if the repair only continues unfinished work that was accepted earlier.
 	IsResumption bool
+	// ForUpdateStrategy is true if the resumption is needed because of a StatefulSet's update strategy.
+	ForUpdateStrategy bool
 }
 
 func (r Repair) String() string {
+	if r.ForUpdateStrategy {
+		return "correction of the update strategy"
+	}
 	if r.IsResumption {
 		return "resumption of an unfinished " + r.Operation
 	}
