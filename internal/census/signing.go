@@ -162,8 +162,8 @@ func (c *Census) HasSignedSinceStart(address string, startedAt time.Time, requir
 
 // CommitsOutsideSet counts the commits since a key was last in the validator set. It looks only at Census.Commits.
 func (c *Census) CommitsOutsideSet(address string) (count int) {
-	for i := len(c.Commits) - 1; i >= 0; i-- {
-		if _, ok := c.Commits[i].Votes[address]; ok {
+	for _, commit := range slices.Backward(c.Commits) {
+		if _, ok := commit.Votes[address]; ok {
 			break
 		}
 		count++

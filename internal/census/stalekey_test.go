@@ -9,7 +9,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
@@ -28,7 +27,7 @@ func TestAKeyChangeIsRefusedWhereAKubeletMayServeAStaleSecret(t *testing.T) {
 		}
 		return []corev1.Volume{{Name: "secrets", VolumeSource: corev1.VolumeSource{Projected: projected}}}
 	}
-	immutable := corev1.Secret{Immutable: ptr.To(true)}
+	immutable := corev1.Secret{Immutable: new(true)}
 	recreated := corev1.Secret{ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{"app.kubernetes.io/part-of": "rollcall", "app.kubernetes.io/component": "validator-keys"}}}
 	for name, scene := range map[string]struct {
 		replicas     int32

@@ -165,8 +165,7 @@ func CodeOf(err error) Code {
 	if err == nil {
 		return OK
 	}
-	var faultErr *Error
-	if errors.As(err, &faultErr) {
+	if faultErr, ok := errors.AsType[*Error](err); ok {
 		return faultErr.Code
 	}
 	if errors.Is(err, context.DeadlineExceeded) {

@@ -35,7 +35,7 @@ func connected(peers ...string) (*v1alpha1.ValidatorNetwork, *census.Census) {
 		votes[member.Address], c.ConsensusSet.Members = chain.VoteForBlock, append(c.ConsensusSet.Members, member)
 		c.Validators = append(c.Validators, census.Validator{Ordinal: o, Identity: chain.Identity{Address: member.Address}, SetEntry: &member})
 		links := chain.PeerConnections{ID: member.Address}
-		for _, id := range strings.Fields(list) {
+		for id := range strings.FieldsSeq(list) {
 			links.Peers = append(links.Peers, chain.Peer{ID: id})
 		}
 		if list != "-" {

@@ -17,7 +17,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/yaml"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
@@ -182,7 +181,7 @@ func (g Grant) YAML() ([]byte, error) {
 // Apply creates or replaces the Role and the RoleBinding. With dryRun, the API server only checks
 // that it would accept them. A nil Binding leaves the RoleBinding as it is.
 func (g Grant) Apply(ctx context.Context, clients *kube.Clients, dryRun bool) error {
-	options := metav1.PatchOptions{FieldManager: "kubectl-rollcall", Force: ptr.To(true)}
+	options := metav1.PatchOptions{FieldManager: "kubectl-rollcall", Force: new(true)}
 	if dryRun {
 		options.DryRun = []string{metav1.DryRunAll}
 	}

@@ -38,7 +38,7 @@ func TestJobs(t *testing.T) {
 		Name: "run", Image: "rollcall", Env: []corev1.EnvVar{{Name: "ROLLCALL_LOCK_WAIT", Value: "10m"}, {Name: "ROLLCALL_RUN_KIND", Value: "Job"}},
 	}}}}
 	_, err = client.BatchV1().CronJobs(ns).Create(t.Context(), &batchv1.CronJob{ObjectMeta: metav1.ObjectMeta{Name: "scale-up"}, Spec: batchv1.CronJobSpec{
-		Schedule: "0 0 1 1 *", Suspend: ptr.To(true), JobTemplate: batchv1.JobTemplateSpec{Spec: batchv1.JobSpec{BackoffLimit: ptr.To[int32](0), Template: run}},
+		Schedule: "0 0 1 1 *", Suspend: new(true), JobTemplate: batchv1.JobTemplateSpec{Spec: batchv1.JobSpec{BackoffLimit: ptr.To[int32](0), Template: run}},
 	}}, metav1.CreateOptions{})
 	require.NoError(t, err)
 
@@ -86,7 +86,7 @@ func TestJobs(t *testing.T) {
 	t.Run("with an outdated CronJob", func(t *testing.T) {
 		outdated := metav1.ObjectMeta{Name: "roll", Labels: map[string]string{"app.kubernetes.io/part-of": "rollcall"}}
 		_, err := client.BatchV1().CronJobs(ns).Create(t.Context(), &batchv1.CronJob{ObjectMeta: outdated, Spec: batchv1.CronJobSpec{
-			Schedule: "0 0 1 1 *", Suspend: ptr.To(true), JobTemplate: batchv1.JobTemplateSpec{Spec: batchv1.JobSpec{Template: run}},
+			Schedule: "0 0 1 1 *", Suspend: new(true), JobTemplate: batchv1.JobTemplateSpec{Spec: batchv1.JobSpec{Template: run}},
 		}}, metav1.CreateOptions{})
 		require.NoError(t, err)
 		_, err = jobs.Submit(t.Context(), runs.Request{Name: "roll", Template: "roll"})

@@ -117,7 +117,7 @@ func (w *Workflows) Submit(ctx context.Context, request Request) (Run, error) {
 		return Run{}, err
 	}
 	if request.InstanceID == nil {
-		request.InstanceID = ptr.To(w.detectInstanceID(ctx, template))
+		request.InstanceID = new(w.detectInstanceID(ctx, template))
 	}
 	for i := range maxNameAttempts {
 		run := Run{Kind: workflowKind, Namespace: w.namespace, Name: ShortenName(request.Name, maxNameLength)}

@@ -11,7 +11,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/genesis"
 	"github.com/rollcall-dev/rollcall/internal/census"
@@ -251,7 +250,7 @@ func (m genesisMaker) ensureKeySecret(ctx context.Context, adapter *cosmos.Adapt
 	// only one pod mounts the Secret, so restarting that pod clears the kubelet's cache. Only in that layout is it safe
 	// to make the Secret immutable.
 	if roster.LayoutOf(m.session.Network).HasNamedValidators() {
-		secret.Immutable = ptr.To(true)
+		secret.Immutable = new(true)
 	}
 	created, err := secrets.Create(ctx, secret, metav1.CreateOptions{})
 	if apierrors.IsAlreadyExists(err) {

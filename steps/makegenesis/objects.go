@@ -9,7 +9,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/genesis"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
@@ -61,7 +60,7 @@ func ConfigMap(networkName string, hostOf func(genesis.Node) string, summary *ge
 	object := &corev1.ConfigMap{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"},
 		ObjectMeta: objectMeta(configMapName, networkName, "genesis"),
-		Immutable:  ptr.To(true),
+		Immutable:  new(true),
 		Data: map[string]string{
 			"persistent_peers": strings.Join(genesisPeers, ",") + "\n", "later_peers": strings.Join(laterPeers, ",") + "\n",
 			"chain_id": summary.ChainID + "\n", nodeapi.SummaryFile: string(summaryJSON) + "\n",

@@ -236,7 +236,7 @@ func (s *adoptSite) awaitReady(t *testing.T, want metav1.ConditionStatus) {
 func (s *adoptSite) adopted(t *testing.T) []string {
 	t.Helper()
 	var names []string
-	for _, name := range strings.Fields(s.kubectl(t, "get", "vnet,roles,rolebindings,services,secrets", "-o", "name")) {
+	for name := range strings.FieldsSeq(s.kubectl(t, "get", "vnet,roles,rolebindings,services,secrets", "-o", "name")) {
 		if strings.HasPrefix(name, "validatornetwork") || strings.Contains(name, "/rollcall-network-") || strings.Contains(name, "/rollcall-rpc-") || strings.HasPrefix(name, "secret/") && strings.HasSuffix(name, "-operator") {
 			names = append(names, name)
 		}

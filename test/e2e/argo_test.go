@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -56,9 +57,9 @@ func (o outcome) succeeded(t *testing.T) outcome {
 // failure is the last report of a step that failed.
 func (o outcome) failure(t *testing.T) report {
 	t.Helper()
-	for i := len(o.reports) - 1; i >= 0; i-- {
-		if o.reports[i].ExitCode != 0 {
-			return o.reports[i]
+	for _, v := range slices.Backward(o.reports) {
+		if v.ExitCode != 0 {
+			return v
 		}
 	}
 	require.Fail(t, "no step reports a failure", "%s %s: %s; reports: %+v", o.name, o.phase, o.message, o.reports)
@@ -68,9 +69,9 @@ func (o outcome) failure(t *testing.T) report {
 // step is the last report of a step.
 func (o outcome) step(t *testing.T, name string) report {
 	t.Helper()
-	for i := len(o.reports) - 1; i >= 0; i-- {
-		if o.reports[i].Step == name {
-			return o.reports[i]
+	for _, v := range slices.Backward(o.reports) {
+		if v.Step == name {
+			return v
 		}
 	}
 	require.Fail(t, "no report of step "+name, "%s %s: %s; reports: %+v", o.name, o.phase, o.message, o.reports)

@@ -19,7 +19,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/intstr"
-	"k8s.io/utils/ptr"
 
 	"github.com/rollcall-dev/rollcall/test/localnet"
 )
@@ -300,7 +299,7 @@ func TestRoll(t *testing.T) {
 	t.Run("node drains wait while a run is at work", func(t *testing.T) {
 		budgets := w.Admin().PolicyV1().PodDisruptionBudgets(w.NS)
 		own, err := budgets.Create(t.Context(), &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Name: "validator"}, Spec: policyv1.PodDisruptionBudgetSpec{
-			MinAvailable: ptr.To(intstr.FromInt32(3)), Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"app": "validator"}},
+			MinAvailable: new(intstr.FromInt32(3)), Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"app": "validator"}},
 		}}, metav1.CreateOptions{})
 		require.NoError(t, err)
 		look := w.reconciler(t)

@@ -41,7 +41,7 @@ func files(t *testing.T) (install, argo []byte) {
 
 func objects(t *testing.T, raw []byte) (out []unstructured.Unstructured) {
 	t.Helper()
-	for _, doc := range bytes.Split(raw, []byte("\n---\n")) {
+	for doc := range bytes.SplitSeq(raw, []byte("\n---\n")) {
 		var o unstructured.Unstructured
 		require.NoError(t, yaml.Unmarshal(doc, &o.Object))
 		out = append(out, o)

@@ -15,7 +15,7 @@ func of(peers ...string) Mesh {
 	m := Mesh{}
 	for o, list := range peers {
 		n := Node{PeerConnections: chain.PeerConnections{ID: string(rune('a' + o))}, HasUnidentifiedPeers: list == "?"}
-		for _, id := range strings.Fields(strings.Trim(list, "?")) {
+		for id := range strings.FieldsSeq(strings.Trim(list, "?")) {
 			n.Peers = append(n.Peers, chain.Peer{ID: id, IP: "ip-" + id})
 		}
 		m[o] = n

@@ -37,8 +37,7 @@ func CheckDeletionCanFinish(pod *corev1.Pod, now time.Time) error {
 // pod.
 func (in *checkInput) checkScheduling(ctx context.Context) (diag.Finding, error) {
 	pod := in.nodeState.Pod
-	var deletionErr *fault.Error
-	if errors.As(CheckDeletionCanFinish(pod, in.Now), &deletionErr) {
+	if deletionErr, ok := errors.AsType[*fault.Error](CheckDeletionCanFinish(pod, in.Now)); ok {
 		return diag.Finding{Severity: diag.Failed, Message: deletionErr.Err.Error(), Advice: deletionErr.Advice}, nil
 	}
 	// The rest is the safety check that a running pod is not deleted if its replacement would stay Pending. Only a test

@@ -245,8 +245,7 @@ func (c *Client) exchange(
 			return proxy.AddBypassAdvice(fault.New(fault.Transient, "query %s for %s: no response within %s", endpointOf(nodeURL), method, timeout), nodeURL)
 		}
 		// Unwrap a url.Error, because its message would repeat the HTTP method and the URL.
-		var wrapped *url.Error
-		if errors.As(err, &wrapped) {
+		if wrapped, ok := errors.AsType[*url.Error](err); ok {
 			err = wrapped.Err
 		}
 		return proxy.AddBypassAdvice(fault.New(fault.Transient, "query %s for %s", endpointOf(nodeURL), method).Wrap(err), nodeURL)

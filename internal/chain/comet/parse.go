@@ -115,8 +115,7 @@ func parseEnvelope(body []byte) (json.RawMessage, *rpcError, error) {
 func decode(raw []byte, into any) error {
 	err := json.Unmarshal(raw, into)
 	// The decoder's error would print the whole anonymous struct type.
-	var mismatch *json.UnmarshalTypeError
-	if errors.As(err, &mismatch) {
+	if mismatch, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		return fmt.Errorf("the result has an unexpected %s (%s)", mismatch.Value, mismatch.Field)
 	}
 	if err != nil {

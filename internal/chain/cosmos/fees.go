@@ -239,7 +239,7 @@ func (a *Adapter) currentGasPrice(ctx context.Context, endpoint chain.Endpoint) 
 // the list has no valid price.
 func choosePrice(list string, fallback coinPrice) coinPrice {
 	chosen := fallback
-	for _, text := range strings.Split(list, ",") {
+	for text := range strings.SplitSeq(list, ",") {
 		parsed, err := parsePrice(strings.TrimSpace(text))
 		if err != nil {
 			continue

@@ -153,8 +153,7 @@ func (a *Adapter) transact(ctx context.Context, op operator, planTx txPlanner, e
 			return chain.Receipt{Detail: txPlan.detail}, nil
 		}
 		receipt, err := execute(ctx, txPlan, doubleGas)
-		var unknown *unknownResultError
-		if errors.As(err, &unknown) {
+		if unknown, ok := errors.AsType[*unknownResultError](err); ok {
 			return a.resolveUnknownResult(ctx, planTx, unknown.Receipt)
 		}
 		var rejection *ABCIError

@@ -129,8 +129,7 @@ func (a *Adapter) call(ctx context.Context, endpoint chain.Endpoint, method, pat
 		case requestCtx.Err() != nil:
 			return fault.New(fault.Transient, "%s: no response within %s", description, requestTimeout)
 		}
-		var wrapped *url.Error
-		if errors.As(err, &wrapped) {
+		if wrapped, ok := errors.AsType[*url.Error](err); ok {
 			err = wrapped.Err
 		}
 		return fault.New(fault.Transient, "%s: %w", description, err)

@@ -26,7 +26,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/intstr"
-	"k8s.io/utils/ptr"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
@@ -55,9 +54,9 @@ func settingOf(object *policyv1.PodDisruptionBudget) setting {
 // Applying the manifest again would leave both fields set, which the API server rejects.
 func (s setting) closed() setting {
 	if s.MinAvailable != nil {
-		return setting{MinAvailable: ptr.To(intstr.FromString("100%"))}
+		return setting{MinAvailable: new(intstr.FromString("100%"))}
 	}
-	return setting{MaxUnavailable: ptr.To(intstr.FromInt32(0))}
+	return setting{MaxUnavailable: new(intstr.FromInt32(0))}
 }
 
 func (s setting) equals(other setting) bool { return reflect.DeepEqual(s, other) }

@@ -10,7 +10,6 @@ import (
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
-	"k8s.io/utils/ptr"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
@@ -39,8 +38,8 @@ func step(t *testing.T, b *policyv1.PodDisruptionBudget, why string, minute int)
 
 func TestABudgetGetsItsOwnSettingBack(t *testing.T) {
 	t.Parallel()
-	number, percent := ptr.To(intstr.FromInt32(1)), ptr.To(intstr.FromString("30%"))
-	none, all := ptr.To(intstr.FromInt32(0)), ptr.To(intstr.FromString("100%"))
+	number, percent := new(intstr.FromInt32(1)), new(intstr.FromString("30%"))
+	none, all := new(intstr.FromInt32(0)), new(intstr.FromString("100%"))
 	for name, c := range map[string]struct{ own, closed setting }{
 		"a number that may be away":     {setting{MaxUnavailable: number}, setting{MaxUnavailable: none}},
 		"a share that may be away":      {setting{MaxUnavailable: percent}, setting{MaxUnavailable: none}},
@@ -73,9 +72,9 @@ func TestABudgetGetsItsOwnSettingBack(t *testing.T) {
 
 func TestWhatTheOwnerSaysMeanwhileCounts(t *testing.T) {
 	t.Parallel()
-	b := &policyv1.PodDisruptionBudget{Spec: policyv1.PodDisruptionBudgetSpec{MaxUnavailable: ptr.To(intstr.FromInt32(1))}}
+	b := &policyv1.PodDisruptionBudget{Spec: policyv1.PodDisruptionBudgetSpec{MaxUnavailable: new(intstr.FromInt32(1))}}
 	require.True(t, step(t, b, "a run is at work", 1))
-	b.Spec.MaxUnavailable = ptr.To(intstr.FromInt32(2))
+	b.Spec.MaxUnavailable = new(intstr.FromInt32(2))
 	require.True(t, step(t, b, "a run is at work", 2))
 	require.EqualValues(t, 0, b.Spec.MaxUnavailable.IntVal)
 	b.Annotations[v1alpha1.DrainGuardAnnotation] = "off"

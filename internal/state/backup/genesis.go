@@ -10,7 +10,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
@@ -121,7 +120,7 @@ func (g *Genesis) Restore(ctx context.Context, clients *kube.Clients, n *v1alpha
 		return err
 	}
 	_, err := genesisCluster(clients, n).Kube.CoreV1().ConfigMaps(clients.Namespace).Create(ctx, &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Name: nodeapi.GenesisConfigMap, Labels: g.Labels}, Immutable: ptr.To(true), Data: g.Data, BinaryData: g.BinaryData,
+		ObjectMeta: metav1.ObjectMeta{Name: nodeapi.GenesisConfigMap, Labels: g.Labels}, Immutable: new(true), Data: g.Data, BinaryData: g.BinaryData,
 	}, metav1.CreateOptions{FieldManager: fieldmanager.RollcallName})
 	return kube.WrapAPIError(err, "create", "configmaps", clients.Namespace, nodeapi.GenesisConfigMap)
 }

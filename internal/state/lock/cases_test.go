@@ -612,7 +612,7 @@ func (s site) job(t *testing.T, name string, edit func(*batchv1.JobSpec)) v1alph
 }
 
 func jobDeleted(t *testing.T, s site, name string) (v1alpha1.RunReference, func()) {
-	ref := s.job(t, name, func(j *batchv1.JobSpec) { j.Suspend = ptr.To(true) })
+	ref := s.job(t, name, func(j *batchv1.JobSpec) { j.Suspend = new(true) })
 	return ref, func() {
 		policy := metav1.DeletePropagationBackground
 		require.NoError(t, s.Admin().BatchV1().Jobs(s.NS).Delete(t.Context(), name, metav1.DeleteOptions{PropagationPolicy: &policy}))

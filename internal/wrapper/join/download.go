@@ -84,8 +84,7 @@ func (d *download) request() error {
 	}
 	response, err := d.client.Do(request) //nolint:bodyclose // disconnect closes it
 	if err != nil {
-		var wrapped *url.Error // its message repeats the URL, which may contain credentials
-		if errors.As(err, &wrapped) {
+		if wrapped, ok := errors.AsType[*url.Error](err); ok {
 			err = wrapped.Err
 		}
 		return proxy.AddBypassAdvice(fault.New(fault.Transient, "download the %s from %s: %w", d.description, d.safeURL, err), request.URL)

@@ -159,8 +159,7 @@ func parseSettings(raw []byte, description string) (map[string]any, error) {
 	if err == nil {
 		err = toml.Unmarshal(text, &settings)
 	}
-	var syntaxErr *toml.DecodeError
-	if errors.As(err, &syntaxErr) {
+	if syntaxErr, ok := errors.AsType[*toml.DecodeError](err); ok {
 		line, _ := syntaxErr.Position()
 		return nil, fault.New(fault.Config, "%s, line %d: invalid TOML: %w", description, line, err)
 	}

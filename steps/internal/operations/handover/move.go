@@ -124,8 +124,7 @@ func (m clusterMove) needsUser(cause error, advice remedy.Advice) error {
 // messageWithoutAdvice returns an error's text without the advice that is attached to it. It is used where that advice
 // does not apply to a move.
 func messageWithoutAdvice(err error) string {
-	var faultErr *fault.Error
-	if errors.As(err, &faultErr) {
+	if faultErr, ok := errors.AsType[*fault.Error](err); ok {
 		err = faultErr.Err
 	}
 	const maxLength = 500 // leaves room for the move's own advice in Transition.Stalled

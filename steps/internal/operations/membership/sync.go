@@ -52,8 +52,7 @@ func checkNewNodesCanSync(ctx context.Context, s *step.Session, observed *census
 		return refusal.Because("the pods run neither rollcall-node, which state-syncs from the other nodes, nor cosmovisor").
 			WithAdvice("if a start script runs Cosmovisor, set spec.workload.cosmovisor to true; %s", optOutAdvice)
 	}
-	var noSnapshots *fault.Error
-	if errors.As(nodepod.RequireSnapshots(ctx, s.Clients, readyPods), &noSnapshots) {
+	if noSnapshots, ok := errors.AsType[*fault.Error](nodepod.RequireSnapshots(ctx, s.Clients, readyPods)); ok {
 		return refusal.Because("%w", noSnapshots.Err).WithAdvice("%s; %s", noSnapshots.Advice, optOutAdvice)
 	}
 	s.Log.Info("the chain was upgraded, so new nodes use state sync; they may wait for the next snapshot", "upgrade", upgrade.Name)
