@@ -5,10 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
-
-	"github.com/rollcall-dev/rollcall/internal/textfile"
 
 	"github.com/spf13/cobra"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -21,6 +20,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/textfile"
 )
 
 // This file defines the command adopt, which creates a ValidatorNetwork for validators that already run in a namespace. Package adopt inspects
@@ -30,7 +30,6 @@ import (
 type adoptFlags struct {
 	adopt.Options
 	selector      string
-	rpcPort       uint16
 	operatorKeys  []string
 	chainOptions  []string
 	yes, dryRun   bool
@@ -88,7 +87,7 @@ it has only watched.`,
 	flags.StringSliceVar(&f.Clusters, "clusters", nil, "contexts of the member clusters whose nodes form one network, each set up with clusters add")
 	completeFlag(cmd, "clusters", completeValue(o.contextNames))
 	flags.StringVarP(&f.selector, "selector", "l", "", "label selector that limits the pods to query")
-	flags.Uint16Var(&f.rpcPort, "rpc-port", 0, "RPC port of every selected pod; by default 26657 or a port named rpc, if the pod declares one")
+	flags.Int32Var(&f.RPCPort, "rpc-port", 0, "RPC port of every selected pod; by default 26657 or a port named rpc, if the pod declares one")
 	flags.StringSliceVar(&f.Spares, "spare", nil, "node without a stake that may be staked later, in the order of joining (repeatable)")
 	flags.BoolVar(&f.NoFollowers, "no-followers", false, "add no sentry, RPC node or seed, except those that --follower names")
 	flags.StringSliceVar(&f.Followers, "follower", nil, "node without a stake to add as a follower, even if it has another image (repeatable)")
@@ -154,7 +153,10 @@ func (f *adoptFlags) parse() (err error) {
 		return fault.New(fault.Config, "--selector is not a label selector").Because("%w", err).
 			WithAdvice("use the form app.kubernetes.io/name=pocketd")
 	}
-	f.RPCPort, f.AutomaticRollouts = int32(f.rpcPort), !f.pauseRollouts
+	if f.RPCPort < 0 || f.RPCPort > math.MaxUint16 {
+		return fault.New(fault.Config, "--rpc-port %d is not a port", f.RPCPort).WithAdvice("use a number from 1 to %d", math.MaxUint16)
+	}
+	f.AutomaticRollouts = !f.pauseRollouts
 	f.Stake = strings.TrimSpace(f.Stake)
 	f.ChainOptions = map[string]string{}
 	f.OperatorKeys = map[string]keys.Secret{}

@@ -46,7 +46,8 @@ func TestAcceptedWorkIsFinishedUnderEveryPolicy(t *testing.T) {
 				require.Nil(t, r.Repair, name)
 				continue
 			}
-			require.Equal(t, &drift.Repair{Operation: c.repair, DesiredCount: 5, IsResumption: true}, r.Repair, name)
+			want := &drift.Repair{Operation: c.repair, DesiredCount: 5, IsResumption: true, ForUpdateStrategy: c.kind == drift.StrategyOverridden}
+			require.Equal(t, want, r.Repair, name)
 		}
 	}
 }

@@ -32,5 +32,5 @@ func TestTheDefaultIsBuiltFromTheVersionInTheModuleFile(t *testing.T) {
 	raw, err := os.ReadFile("../../cmd/kube/go.mod")
 	require.NoError(t, err)
 	require.Contains(t, string(raw), "\tk8s.io/kubernetes "+r.Version+"\n")
-	require.Contains(t, string(raw), " => k8s.io/api v0"+r.Version[len("v1"):]+"\n")
+	require.Contains(t, string(raw), " => k8s.io/api v0"+r.Line[len("1"):]+".", "the libraries are Rollcall's patch release of that line")
 }
