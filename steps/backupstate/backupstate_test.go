@@ -19,7 +19,7 @@ import (
 
 func TestABackupCountsItsKeysAndNamesTheMissingOnes(t *testing.T) {
 	t.Parallel()
-	identity, err := age.GenerateX25519Identity()
+	identity, err := age.GenerateHybridIdentity()
 	require.NoError(t, err)
 	for name, c := range map[string]struct {
 		change func(*steptest.Fake)

@@ -39,7 +39,7 @@ func restoreNamespace(t *testing.T, d *demo) {
 		for _, e := range d.resource(t).Status.Roster {
 			addresses[e.Ordinal] = e.Address
 		}
-		id, err := age.GenerateX25519Identity()
+		id, err := age.GenerateHybridIdentity()
 		require.NoError(t, err)
 		dir := folder(t)
 		file, identity := filepath.Join(dir, "backup.yaml"), filepath.Join(dir, "key.txt")

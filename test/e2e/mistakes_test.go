@@ -77,7 +77,7 @@ func daemonNameWithoutCosmovisor(t *testing.T, s *scriptedSite) {
 }
 
 func backupWithoutKeys(t *testing.T, s *scriptedSite) {
-	identity, err := age.GenerateX25519Identity()
+	identity, err := age.GenerateHybridIdentity()
 	require.NoError(t, err)
 	code, out := s.within(t, answerLimit, "backup", "--to", filepath.Join(t.TempDir(), "backup.yaml"), "--recipient", identity.Recipient().String())
 	assert.Equal(t, fault.OK, code)

@@ -30,7 +30,7 @@ func (n *network) guideBlock(t *testing.T, guide, heading, language string) stri
 // scheduledBackup runs the guide's CronJob and the command of its crontab once each.
 func scheduledBackup(t *testing.T, n *network) {
 	dir := t.TempDir()
-	identity, err := age.GenerateX25519Identity()
+	identity, err := age.GenerateHybridIdentity()
 	require.NoError(t, err)
 	write := func(name, text string) string {
 		path := filepath.Join(dir, name)

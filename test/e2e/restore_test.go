@@ -18,7 +18,7 @@ import (
 // restoreDevnet takes a devnet with default flags through the loss of everything but its claims, and restores it with
 // the commands of the guide.
 func restoreDevnet(t *testing.T, n *network) {
-	identity, err := age.GenerateX25519Identity()
+	identity, err := age.GenerateHybridIdentity()
 	require.NoError(t, err)
 	manifest := execute(t, "", "kubectl-rollcall", "new", "devnet", "--chain=demo-chain", "--name="+n.namespace,
 		"--image="+chainImage, "--node-image="+chainImage, "--rollcall-image="+rollcallImage)

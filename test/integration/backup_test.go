@@ -136,7 +136,7 @@ func TestABackupGoesOverWhatIsThereButNotOverARunningOperation(t *testing.T) {
 func TestKeysComeBackOnlyWhereTheyAreMissing(t *testing.T) {
 	t.Parallel()
 	v := newVault(t)
-	id, err := age.GenerateX25519Identity()
+	id, err := age.GenerateHybridIdentity()
 	require.NoError(t, err)
 	identity := save(t, id.String())
 	v.secrets = append(v.secrets, id.String())
@@ -171,7 +171,7 @@ func TestKeysComeBackOnlyWhereTheyAreMissing(t *testing.T) {
 func TestABackupHasTheCandidatesAndTheGenesis(t *testing.T) {
 	t.Parallel()
 	v := newVault(t)
-	id, err := age.GenerateX25519Identity()
+	id, err := age.GenerateHybridIdentity()
 	require.NoError(t, err)
 	secrets, configMaps := v.Admin().CoreV1().Secrets(v.NS), v.Admin().CoreV1().ConfigMaps(v.NS)
 	candidate, err := secrets.Create(t.Context(), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "validator-12-keys"}, Data: newKeys(t)}, metav1.CreateOptions{})
@@ -288,7 +288,7 @@ func TestARestoreThatIsKilledIsCompletedByTheNext(t *testing.T) {
 func TestARestoreDoesNotRecreateAKeyThatWasHandedOver(t *testing.T) {
 	t.Parallel()
 	v := newVault(t)
-	id, err := age.GenerateX25519Identity()
+	id, err := age.GenerateHybridIdentity()
 	require.NoError(t, err)
 	withKeys := map[string]string{"IDENTITY_FILE": save(t, id.String())}
 	file := save(t, v.backup(t, map[string]string{"BACKUP_RECIPIENTS": id.Recipient().String()}))

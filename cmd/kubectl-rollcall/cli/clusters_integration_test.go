@@ -276,7 +276,7 @@ func (f *fleet) renewal(t *testing.T) {
 func (f *fleet) backups(t *testing.T) {
 	t.Helper()
 	ctx, file, identityFile := t.Context(), filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "identity")
-	identity, err := age.GenerateX25519Identity()
+	identity, err := age.GenerateHybridIdentity()
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(identityFile, []byte(identity.String()), 0o600))
 	f.ok(t, "backup --to "+file+" --recipient "+identity.Recipient().String())

@@ -166,7 +166,7 @@ func TestABackupOfAnotherNetworkIsRefused(t *testing.T) {
 
 func TestKeysAreOnlyForWhoWasNamed(t *testing.T) {
 	t.Parallel()
-	id, err := age.GenerateX25519Identity()
+	id, err := age.GenerateHybridIdentity()
 	require.NoError(t, err)
 	s := secretData{"validator-0-keys": {"operator.mnemonic": []byte("abandon ability able about")}}
 	k, err := encrypt(s, []string{id.Recipient().String()})
@@ -183,7 +183,7 @@ func TestKeysAreOnlyForWhoWasNamed(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, s, got)
 
-	other, err := age.GenerateX25519Identity()
+	other, err := age.GenerateHybridIdentity()
 	require.NoError(t, err)
 	_, err = k.decrypt(other.String())
 	require.Equal(t, fault.Config, fault.CodeOf(err))
@@ -194,6 +194,18 @@ func TestKeysAreOnlyForWhoWasNamed(t *testing.T) {
 	_, err = encrypt(s, []string{"ssh-rsa x"})
 	require.Equal(t, fault.Config, fault.CodeOf(err))
 	require.ErrorContains(t, err, "not an age public key; create a key pair with age-keygen")
+}
+
+func TestAnX25519KeyPairWorks(t *testing.T) {
+	t.Parallel()
+	id, err := age.GenerateX25519Identity() //nolint:staticcheck // what age-keygen creates before 1.4
+	require.NoError(t, err)
+	secrets := secretData{"validator-0-keys": {"operator.mnemonic": []byte("abandon ability able about")}}
+	encrypted, err := encrypt(secrets, []string{id.Recipient().String()})
+	require.NoError(t, err)
+	got, err := encrypted.decrypt(id.String())
+	require.NoError(t, err)
+	require.Equal(t, secrets, got)
 }
 
 func TestPlaces(t *testing.T) {
