@@ -1,8 +1,9 @@
-// Package backoff runs the retries of go-retry so that the resulting error has the right exit code.
+// Package backoff runs the retries of go-retry with a time limit, repeatable jitter, and an error that has the right exit code.
 package backoff
 
 import (
 	"context"
+	"math/rand/v2"
 	"time"
 
 	"github.com/sethvargo/go-retry"
@@ -19,6 +20,15 @@ func Within(limit time.Duration, next retry.Backoff) retry.Backoff {
 		}
 		wait, stop := next(attempt)
 		return min(wait, remaining), stop
+	}
+}
+
+// Jittered varies each wait of next by up to percent percent. The simulator's stored histories replay only with these
+// very delays, which retry.WithJitterPercent does not keep from release to release.
+func Jittered(percent int64, next retry.Backoff) retry.Backoff {
+	return func(attempt uint64) (time.Duration, bool) {
+		wait, stop := next(attempt)
+		return time.Duration(float64(wait) * (1 - float64(rand.Int64N(2*percent)-percent)/100)), stop
 	}
 }
 

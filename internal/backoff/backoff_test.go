@@ -37,3 +37,15 @@ func TestAContextThatEndsBetweenAttemptsIsTheOnlyCause(t *testing.T) {
 		require.Equal(t, want, err)
 	}
 }
+
+func TestJitterVariesAWaitWithinItsBounds(t *testing.T) {
+	t.Parallel()
+	jittered, seen := Jittered(10, retry.NewConstant(time.Second)), map[time.Duration]bool{}
+	for range 1000 {
+		wait, stop := jittered(0)
+		require.False(t, stop)
+		require.InDelta(t, time.Second, wait, float64(101*time.Millisecond))
+		seen[wait] = true
+	}
+	require.Greater(t, len(seen), 1)
+}

@@ -80,7 +80,7 @@ func (w waitSpec) nextPollDelay(waited time.Duration) time.Duration {
 	if w.blocks != nil {
 		delay = max(delay, w.blocks.Interval()/20)
 	}
-	delay, _ = retry.WithJitterPercent(10, retry.NewConstant(max(delay, 1)))(0)
+	delay, _ = backoff.Jittered(10, retry.NewConstant(max(delay, 1)))(0)
 	if remaining := w.limit.MinDuration - waited; remaining > 0 {
 		return min(delay, remaining)
 	}

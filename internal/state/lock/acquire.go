@@ -15,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/backoff"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
@@ -58,8 +59,7 @@ func (l *Lock) Acquire(ctx context.Context, wait time.Duration) (*Hold, error) {
 	start := l.clock.Now()
 	lockWaiter := l.newWaiter(ctx)
 	defer lockWaiter.stop()
-	backoff := retry.WithCappedDuration(time.Second, retry.NewExponential(50*time.Millisecond))
-	quickRetry := retry.WithJitterPercent(50, backoff)
+	quickRetry := backoff.Jittered(50, retry.WithCappedDuration(time.Second, retry.NewExponential(50*time.Millisecond)))
 	var quickRetries uint64
 	var lastHolder *Info
 	for {

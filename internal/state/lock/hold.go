@@ -232,7 +232,9 @@ func (h *Hold) unverifiedHoldError(err error) error {
 // earlier.
 func (l *Lock) retryBackoff() retry.Backoff {
 	maxDelay := min(time.Second, l.ttl/30)
-	return backoff.Within(l.ttl, retry.WithJitterPercent(30, retry.WithCappedDuration(maxDelay, retry.NewFibonacci(maxDelay/8+1))))
+	growing := retry.WithCappedDuration(maxDelay, retry.NewFibonacci(maxDelay/8+1))
+	withoutRepeat := func(attempt uint64) (time.Duration, bool) { return growing(attempt + 1) } // the sequence starts with 1, 1
+	return backoff.Within(l.ttl, backoff.Jittered(30, withoutRepeat))
 }
 
 // verifyOnce makes one attempt to confirm the hold: a renewal if one is due, and otherwise a read of the clusters.

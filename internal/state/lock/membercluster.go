@@ -155,7 +155,7 @@ func (m *memberCluster) compareAndSwap(
 	var firstUnconfirmedAt time.Time // when the first write with an unknown outcome was sent
 	var lastErr error                // the last API error, which is reported if ctx ends between two attempts
 	isFirstAttempt := true
-	waits := retry.WithMaxRetries(4, retry.WithJitterPercent(50, retry.NewExponential(m.lock.ttl/500+time.Millisecond)))
+	waits := retry.WithMaxRetries(4, backoff.Jittered(50, retry.NewExponential(m.lock.ttl/500+time.Millisecond)))
 	object, err := backoff.RetryValue(ctx, waits, func(ctx context.Context) (*v1alpha1.DeploymentLock, error) {
 		if !isFirstAttempt {
 			object, err := m.get(ctx)
