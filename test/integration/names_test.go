@@ -152,6 +152,7 @@ func TestValidatorsByName(t *testing.T) {
 	t.Run("with a template Rollcall makes, starts and stops the workloads", func(t *testing.T) {
 		w.grant(t, "components/own-workloads")
 		w.patchNetwork(t, `{"spec":{"workload":{"template":"alice-node","names":["alice","bob","carol","dave","erin","frank","grace"]}}}`)
+		w.grantNetwork(t)
 		p := w.start(t, "run", "copy", map[string]string{"VALIDATORS": "5"})
 		w.podReady(t, "grace-node-0")
 		n.StartNode(6)
