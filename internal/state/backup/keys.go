@@ -55,7 +55,8 @@ func readSecrets(ctx context.Context, clients *kube.Clients, n *v1alpha1.Validat
 func encrypt(data secretData, publicKeys []string) (*Keys, error) {
 	var recipients []age.Recipient
 	for i, publicKey := range publicKeys {
-		parsed, err := age.ParseRecipients(strings.NewReader(publicKey)) //nolint:staticcheck // users have X25519 keys, which its successor refuses
+		//nolint:staticcheck // users have X25519 keys, which the successor of this function refuses
+		parsed, err := age.ParseRecipients(strings.NewReader(publicKey))
 		if err != nil { // omit the value, which may be a private key passed by mistake
 			return nil, fault.New(fault.Config, "encrypt the keys: recipient %d is not an age public key", i+1).
 				WithAdvice("create a key pair with age-keygen, and specify the public key, which starts with age1")
