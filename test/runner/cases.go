@@ -16,8 +16,8 @@ const (
 
 // Tests that are divided among tiers.
 const (
-	landingSteps = "^Test(EveryViewOfANetworkHasTheSameVerdict|RemoteSigners|Roll|Upgrade)$"
-	gateSteps    = "^Test(AResetChain|ValidatorsByName|AKeyMovesToAnotherNetwork|ARetryOfARunThatHasSucceededDoesNotUndoTheNextRun|ADisturbedRoll)$"
+	landingSteps = "^Test(EveryViewOfANetworkHasTheSameVerdict|RemoteSigners|Roll)$"
+	gateSteps    = "^Test(AResetChain|ValidatorsByName|AKeyMovesToAnotherNetwork|ARetryOfARunThatHasSucceededDoesNotUndoTheNextRun|ADisturbedRoll|Upgrade)$"
 )
 
 // cases is the table of all tests, in the order in which they run. TestEveryTestIsReachedByACase
