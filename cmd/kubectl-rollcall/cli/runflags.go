@@ -49,7 +49,7 @@ func addRunFlags(cmd *cobra.Command, op operation.Operation) *operationFlags {
 	f := &operationFlags{operation: op, flagSet: cmd.Flags(), output: addRunOutputFlag(cmd)}
 	f.runner.addTo(cmd)
 	f.flagSet.BoolVar(&f.runner.wait, "wait", true, "follow the run until it ends; with --wait=false, exit code 0 means only that the run was submitted")
-	f.flagSet.Lookup("output").Usage += "; prints the plan of a dry run, and otherwise the run's kind and name"
+	f.flagSet.Lookup("output").Usage += "; prints the run's result, its name with --wait=false, or the plan of a dry run"
 	for _, param := range op.Parameters() {
 		switch {
 		case op.Flags(param) == nil: // the parameter has no flag
