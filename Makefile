@@ -67,8 +67,11 @@ test-laptop: ### the cluster scenario for make demo, make dist and Tilt without 
 test-live: ### the cluster scenarios on a public chain, and the alert rules
 	@export LABELS=public-chain,alerts; $(runner) e2e
 
-test-%: ## a case or a group of cases, such as test-api, test-steps or test-search; ONLY=REGEXP selects tests; AGAIN=1 repeats those that have passed
+test-%: ## a case or a group of cases, such as test-api, test-steps or test-search; ONLY=REGEXP selects tests; AGAIN=1 repeats those that have passed; KEEP=1 keeps passes from before an edit
 	@$(runner) $*
+
+results: ## print the last result of every case with its commit, and save this checkout's results in test/results.jsonl
+	@$(runner) -results change landing gate extended search
 
 list-tests: ## list the cases of every tier
 	@$(runner) -list change landing gate extended search

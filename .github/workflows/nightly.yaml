@@ -38,7 +38,7 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
       - uses: ./.github/actions/run-as-root
         with:
-          command: make test-${{ matrix.case }}
+          command: make test-${{ matrix.case }} AGAIN=1
   # A search draws a new sample, and prints its seed. A finding fails its job, but not the workflow.
   search:
     needs: list

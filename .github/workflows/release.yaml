@@ -17,7 +17,7 @@ jobs:
         with: {persist-credentials: false}
       - uses: mamba-org/setup-micromamba@v2
       - uses: ./.github/actions/run-as-root
-        with: {command: make test-release-gate}
+        with: {command: make test-release-gate AGAIN=1}
   publish:
     needs: gate
     runs-on: ubuntu-24.04

@@ -16,7 +16,11 @@ type attempt struct {
 	events    []event
 }
 
-func newAttempt(j job, earlier []testID) *attempt {
+func newAttempt(j job, reused []entry) *attempt {
+	var earlier []testID
+	for _, e := range reused {
+		earlier = append(earlier, e.Test)
+	}
 	remaining := slices.DeleteFunc(slices.Clone(j.functions), func(f function) bool { return slices.Contains(earlier, f.id()) })
 	if len(remaining) == 0 {
 		// The case has not passed although its tests have, so what follows them must be checked again.

@@ -20,6 +20,12 @@ const (
 	search   tier = "search"   // make test-search: a new sample each time, in the variable SAMPLE
 )
 
+// precedesARelease is true for the tiers that a release must pass on its own files.
+func (t tier) precedesARelease() bool { return t == change || t == landing || t == gate }
+
+// usesSavedResults is false for the tiers that a new clone must run itself, in the order of the table.
+func (t tier) usesSavedResults() bool { return t != change && t != landing }
+
 // testCase is a row of the table.
 type testCase struct {
 	name string
@@ -45,7 +51,7 @@ type testCase struct {
 	beside bool
 	// idle runs the case at idle priority. It must tolerate long pauses.
 	idle bool
-	// always runs the case even if it has passed.
+	// always runs the case first, even if it has passed.
 	always bool
 }
 

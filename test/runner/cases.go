@@ -20,8 +20,8 @@ const (
 	gateSteps    = "^Test(AResetChain|ValidatorsByName|AKeyMovesToAnotherNetwork|ARetryOfARunThatHasSucceededDoesNotUndoTheNextRun|ADisturbedRoll|Upgrade)$"
 )
 
-// cases is the table of all tests, in the order in which they run. TestEveryTestIsReachedByACase
-// names a test that it misses.
+// cases is the table of all tests. Cases whose results are equally old run in this order.
+// TestEveryTestIsReachedByACase names a test that the table misses.
 func cases() []testCase {
 	product := []string{"./api/...", "./cmd/...", "./internal/...", "./steps/...", "./workflows/..."}
 	everything := []string{"./..."}

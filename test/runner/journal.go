@@ -1,19 +1,23 @@
 package main
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 )
 
-// resultsDir is outside out/, which make down deletes, and inside the checkout, so that a new clone
-// runs everything.
-const resultsDir = ".test-results"
+const (
+	// resultsDir has the results and logs of this checkout. It is outside out/, which make down deletes.
+	resultsDir  = ".test-results"
+	journalFile = resultsDir + "/results.jsonl"
+	// savedFile has the last result of each case. It is committed, so it reaches every clone.
+	savedFile = "test/results.jsonl"
+)
 
 type outcome string
 
@@ -44,78 +48,77 @@ func (id testID) parent() testID {
 // depth is 0 for a test function, and 1 for its direct subtests.
 func (id testID) depth() int { return strings.Count(id.Name, "/") }
 
-// entry is the outcome of one test, or of the whole case if Test is empty.
-type entry struct {
-	Test     testID        `json:"test,omitzero"`
-	Outcome  outcome       `json:"outcome"`
-	Duration time.Duration `json:"nanoseconds"`
-	Commit   string        `json:"commit"`
-	Settings string        `json:"settings,omitempty"`
-	Log      string        `json:"log"`
+// origin identifies a run, and the files that it tested.
+type origin struct {
+	Commit  string    `json:"commit"`
+	Began   time.Time `json:"began"`
+	Product string    `json:"product"` // tree.product
+	Files   string    `json:"files"`   // tree.of the case
 }
 
-// journal is the history of one case on one tree, oldest first. Entries are only appended.
+// entry is the outcome of one test, or of the whole case if Test is empty.
+type entry struct {
+	Case     string  `json:"case"`
+	Settings string  `json:"settings,omitempty"`
+	Test     testID  `json:"test,omitzero"`
+	Outcome  outcome `json:"outcome"`
+	// The origin of a resumed case is that of its oldest test.
+	origin
+	Ended   time.Time `json:"ended"`
+	Seconds int       `json:"seconds"`
+	Log     string    `json:"log,omitempty"`
+}
+
+func (e entry) duration() time.Duration { return time.Duration(e.Seconds) * time.Second }
+
+// journal is a list of entries, oldest first.
 type journal []entry
 
-func journalFile(dir string) string { return filepath.Join(dir, "results.jsonl") }
-
-func readJournal(dir string) (journal, error) {
-	text, err := os.ReadFile(journalFile(dir))
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, err
-	}
+// readJournal merges files, which need not exist.
+func readJournal(files ...string) (journal, error) {
 	var j journal
-	for line := range strings.Lines(string(text)) {
-		var e entry
-		if json.Unmarshal([]byte(line), &e) == nil { // a crash can leave a partial line
-			j = append(j, e)
+	for _, file := range files {
+		text, err := os.ReadFile(file)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return nil, err
+		}
+		for line := range strings.Lines(string(text)) {
+			var e entry
+			if json.Unmarshal([]byte(line), &e) == nil { // a crash can leave a partial line
+				j = append(j, e)
+			}
 		}
 	}
+	slices.SortStableFunc(j, func(a, b entry) int { return a.Ended.Compare(b.Ended) })
 	return j, nil
 }
 
-func appendEntry(dir string, e entry) error {
-	line, err := json.Marshal(e)
+// write opens a file with os.O_APPEND or os.O_TRUNC, and writes a line for each entry.
+func (j journal) write(name string, mode int) error {
+	var lines bytes.Buffer
+	for _, e := range j {
+		if err := json.NewEncoder(&lines).Encode(e); err != nil {
+			return err
+		}
+	}
+	file, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|mode, 0o644)
 	if err != nil {
 		return err
 	}
-	file, err := os.OpenFile(journalFile(dir), os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o644)
-	if err != nil {
-		return err
-	}
-	_, err = file.Write(append(line, '\n'))
+	_, err = file.Write(lines.Bytes())
 	return errors.Join(err, file.Close())
 }
 
-// pass returns the last entry if it is a pass of the whole case.
-func (j journal) pass() (entry, bool) {
-	if len(j) == 0 {
-		return entry{}, false
-	}
-	last := j[len(j)-1]
-	return last, last.Test == testID{} && last.Outcome == passed
+// of returns the entries of one case with these settings.
+func (j journal) of(name, settings string) journal {
+	return slices.DeleteFunc(slices.Clone(j), func(e entry) bool { return e.Case != name || e.Settings != settings })
 }
 
-// passedTests returns the tests whose last outcome is a pass.
-func (j journal) passedTests() []testID {
-	last := map[testID]outcome{}
-	for _, e := range j {
-		last[e.Test] = e.Outcome
-	}
-	var ids []testID
-	for id, o := range last {
-		if o == passed && id != (testID{}) {
-			ids = append(ids, id)
-		}
-	}
-	return ids
-}
-
-// failures returns the logs of the attempts in which anything failed.
-func (j journal) failures() []string {
+// failures returns the logs of the attempts in which anything failed on these files.
+func (j journal) failures(files string) []string {
 	var logs []string
 	for _, e := range j {
-		if e.Outcome == failed {
+		if e.Outcome == failed && e.Files == files && e.Log != "" {
 			logs = append(logs, e.Log)
 		}
 	}

@@ -1,14 +1,15 @@
 // Command runner runs the repository's tests from the table in cases.go. Run it through make, or
 // from the repository root:
 //
-//	runner [-list | -names] NAME...
+//	runner [-list | -names | -results] NAME...
 //
 // A NAME is a tier, a case, or the first word of several cases. A run continues after a failure, and
 // ends with a table. It stores results and logs in .test-results, and skips what has passed on the
-// same files, so the same command resumes an interrupted run. It never retries a failure by itself.
+// same files, so the same command resumes an interrupted run. It begins with what has failed, and then
+// takes the oldest results first. It never retries a failure by itself.
 //
-// AGAIN=1 also runs what has passed. ONLY=REGEXP selects tests as go test -run does. SEED=N repeats
-// the sample of a search.
+// AGAIN=1 also runs what has passed. KEEP=1 also skips what has passed on other files. ONLY=REGEXP
+// selects tests as go test -run does. SEED=N repeats the sample of a search.
 package main
 
 import (
@@ -53,6 +54,7 @@ func execute(ctx context.Context, all []testCase, args []string, out io.Writer) 
 	flags := flag.NewFlagSet("runner", flag.ContinueOnError)
 	list := flags.Bool("list", false, "print the cases with their tests, and run nothing")
 	names := flags.Bool("names", false, "print the names of the cases, and run nothing")
+	results := flags.Bool("results", false, "save the last results in "+savedFile+", print them, and run nothing")
 	if err := flags.Parse(args); err != nil {
 		return false, err
 	}
@@ -62,6 +64,9 @@ func execute(ctx context.Context, all []testCase, args []string, out io.Writer) 
 	selected, err := selectCases(all, flags.Args())
 	if err != nil {
 		return false, err
+	}
+	if *results {
+		return true, saveAndPrintResults(ctx, out, all, selected)
 	}
 	jobs, err := planJobs(os.DirFS("."), selected, os.Getenv("ONLY"))
 	if err != nil {
@@ -76,6 +81,9 @@ func execute(ctx context.Context, all []testCase, args []string, out io.Writer) 
 	case *list:
 		return true, printJobs(out, jobs)
 	}
-	r := newRun(ctx, out)
-	return printResults(out, r.all(ctx, jobs))
+	rows, err := newRun(ctx, out).all(ctx, jobs)
+	if err != nil {
+		return false, err
+	}
+	return printResults(out, rows)
 }

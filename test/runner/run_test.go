@@ -84,7 +84,7 @@ func TestMain(m *testing.M) {
 func enterFakeCheckout(t *testing.T) {
 	t.Helper()
 	t.Chdir(t.TempDir())
-	for _, name := range []string{"AGAIN", "ONLY", "SEED"} {
+	for _, name := range append([]string{"AGAIN", "KEEP"}, settingNames...) {
 		t.Setenv(name, "")
 	}
 	require.NoError(t, exec.CommandContext(t.Context(), "git", "init", "-q").Run())
@@ -92,6 +92,7 @@ func enterFakeCheckout(t *testing.T) {
 	write(t, "go.mod", "module "+strings.TrimSuffix(importPrefix, "/")+"\n")
 	write(t, "fake/fake_test.go", fakeTests)
 	write(t, "code", "original")
+	write(t, "test/helper", "original")
 	write(t, "out/calls", "")
 }
 
@@ -129,7 +130,7 @@ func TestARunContinuesAfterAFailureAndTheNextRunRemembersIt(t *testing.T) {
 	out = requireRun(t, "landing", 0, "")
 	require.Regexp(t, `\none +passed .*stored.*FAILED EARLIER on this tree: \S+\.log\ntwo +passed .*stored[^;]*\n\n2 passed, 0 failed\n$`, out)
 
-	logs, err := filepath.Glob(resultsDir + "/*/one-*/*.log")
+	logs, err := filepath.Glob(resultsDir + "/one/*.log")
 	require.NoError(t, err)
 	require.Len(t, logs, 2)
 	require.Equal(t, "one\n", read(t, logs[0]))
@@ -269,8 +270,8 @@ func TestAnInterruptedRunEndsItsChildrenAndResumes(t *testing.T) {
 			runner.Stdout = &out
 			require.NoError(t, runner.Start())
 			until(t, "the first test is stored, and the last hangs", func() bool {
-				journals, _ := filepath.Glob(journalFile(resultsDir + "/*/*"))
-				return len(journals) == 1 && strings.Contains(read(t, journals[0]), "TestFirst") && read(t, "out/calls") == "first\na\nb\n"
+				stored, _ := os.ReadFile(journalFile)
+				return bytes.Contains(stored, []byte("TestFirst")) && read(t, "out/calls") == "first\na\nb\n"
 			})
 			require.NoError(t, runner.Process.Signal(signal))
 			require.Error(t, runner.Wait())

@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -16,8 +17,9 @@ import (
 // tree identifies the content of the checkout, committed or not, without the files that git ignores.
 // A commit, a rebase or a new commit message with the same content is the same tree.
 type tree struct {
-	whole string
-	code  string // without the documentation
+	whole   string
+	code    string // without the documentation
+	product string // without the tests and tools either
 }
 
 func (t tree) of(c testCase) string {
@@ -37,8 +39,11 @@ func readTree(ctx context.Context) (tree, error) {
 		return tree{}, errors.New("git ls-files lists no file")
 	}
 	slices.Sort(names)
-	var whole, code strings.Builder
+	var whole, code, product strings.Builder
 	for _, name := range slices.Compact(names) {
+		if name == savedFile {
+			continue
+		}
 		line, err := describeFile(name)
 		if errors.Is(err, fs.ErrNotExist) { // deleted, and not yet committed
 			continue
@@ -50,8 +55,11 @@ func readTree(ctx context.Context) (tree, error) {
 		if !isDocumentation(name) {
 			code.WriteString(line)
 		}
+		if !isDocumentation(name) && !isApparatus.MatchString(name) {
+			product.WriteString(line)
+		}
 	}
-	return tree{whole: digest(whole.String()), code: digest(code.String())}, nil
+	return tree{whole: digest(whole.String()), code: digest(code.String()), product: digest(product.String())}, nil
 }
 
 // describeFile returns a line that changes with everything that git stores about a file.
@@ -73,6 +81,9 @@ func isDocumentation(name string) bool {
 	return strings.HasPrefix(name, "docs/") || strings.HasSuffix(name, ".md") && !strings.Contains(name, "/testdata/")
 }
 
+// isApparatus matches the files that only test, lint or generate. Every other file counts as the product.
+var isApparatus = regexp.MustCompile(`^(test/|tools/|\.|Makefile$)|_test\.go$|/testdata/`)
+
 func digest(text string) string {
 	sum := sha256.Sum256([]byte(text))
 	return hex.EncodeToString(sum[:6])
@@ -85,7 +96,7 @@ func describeCommit(ctx context.Context) string {
 		return "no commit"
 	}
 	name := strings.TrimSpace(string(commit))
-	changes, err := exec.CommandContext(ctx, "git", "--no-optional-locks", "status", "--porcelain").Output()
+	changes, err := exec.CommandContext(ctx, "git", "--no-optional-locks", "status", "--porcelain", "--", ":!"+savedFile).Output()
 	if err != nil || len(changes) > 0 {
 		return name + "-dirty"
 	}
@@ -94,15 +105,20 @@ func describeCommit(ctx context.Context) string {
 
 // settingNames are the variables that narrow or change what the tests do. A result counts only for
 // the same values.
-var settingNames = strings.Fields(`ARGO CHAIN CHAINS CLUSTERS DAEMONS EVERY EXTRA_WRITES FAILED FAMILY FIRST GO GOARCH GOFLAGS GUARD GUARDS IMAGES
+var settingNames = strings.Fields(`ARGO CHAIN CHAINS CLUSTERS DAEMONS EVERY EXTRA_WRITES FAILED FAMILY FIRST GO GOARCH GUARD GUARDS IMAGES
 	INTEGRATION_PROGRAM KUBERNETES KUBE_CONTEXT LABELS LEVEL LOCK_OPS NODES ONLY PACE RECONCILE RECORD SEED SEEDS TIER WORKLOADS ZONES`)
 
 func readSettings() string {
 	var settings []string
 	for _, name := range settingNames {
-		if value := os.Getenv(name); value != "" {
+		if value := os.Getenv(name); value != "" && name+"="+value != "GO=go" { // the Makefile's default
 			settings = append(settings, name+"="+value)
 		}
 	}
 	return strings.Join(settings, " ")
+}
+
+// narrows is false if a run with these settings is a run of the whole case. make test always sets KUBERNETES.
+func narrows(settings string) bool {
+	return slices.ContainsFunc(strings.Fields(settings), func(s string) bool { return !strings.HasPrefix(s, "KUBERNETES=") })
 }
