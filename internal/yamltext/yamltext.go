@@ -12,7 +12,7 @@ import (
 	"regexp"
 	"strings"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 )
 
 // maxDepth is how deeply mappings and lists may be nested.
@@ -159,11 +159,12 @@ func Encode[T any](value T) ([]byte, error) {
 		return nil, err
 	}
 	clearStyle(&document)
-	var text bytes.Buffer
-	encoder := yaml.NewEncoder(&text)
-	encoder.SetIndent(2)
-	err = encoder.Encode(&document)
-	return text.Bytes(), err
+	return EncodeDocuments([]*yaml.Node{&document})
+}
+
+// EncodeDocuments returns a YAML file with these documents. It wraps no line.
+func EncodeDocuments(documents []*yaml.Node) ([]byte, error) {
+	return yaml.Dump(documents, yaml.WithV3Defaults(), yaml.WithIndent(2), yaml.WithLineWidth(-1), yaml.WithAllDocuments())
 }
 
 func clearStyle(n *yaml.Node) {

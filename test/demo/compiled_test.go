@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -17,8 +18,9 @@ import (
 	"github.com/rollcall-dev/rollcall/test/bench"
 )
 
-// mostPackages may be compiled for a first `make demo`, whose time goes with their number.
-const mostPackages = 4500
+// mostPackages may be compiled for a first `make demo`, whose time goes with their number. Without a
+// prebuilt Kubernetes, the client libraries count twice, because cmd/kube is a release behind Rollcall.
+const mostPackages = 4900
 
 // goPackage is what `go list` tells of one.
 type goPackage struct {
@@ -38,10 +40,11 @@ func TestTheFirstRunCompilesLittleTwice(t *testing.T) {
 		name, folder string
 		programs     []string
 		ownVersions  []string // modules that may differ
+		ownRelease   bool     // it has the k8s.io modules of its own release of Kubernetes
 	}{
 		{name: "the cluster's tool", folder: "../cluster", programs: []string{"./cmd/cluster", "./cmd/pause"}},
 		{name: "Argo's tool", folder: "../argo", programs: []string{"./cmd/argo-testbed"}},
-		{name: "Kubernetes", folder: "../cluster/cmd/kube"},
+		{name: "Kubernetes", folder: "../cluster/cmd/kube", ownRelease: true},
 		{name: "CoreDNS", folder: "../cluster/coredns"},
 		{name: "Argo Workflows", folder: argo, programs: []string{"-modfile=lean.mod", "./cmd/argo", "./cmd/argoexec", "./cmd/workflow-controller"}},
 		{name: "Rollcall", folder: "../..", programs: []string{"./cmd/...", "./test/localnet/cmd/demo-chain-binary"}},
@@ -62,6 +65,7 @@ func TestTheFirstRunCompilesLittleTwice(t *testing.T) {
 			compiled[digests[p.ImportPath]] = true
 
 			switch first := versions[p.Module.Path]; {
+			case part.ownRelease && strings.HasPrefix(p.Module.Path, "k8s.io/"):
 			case first == "":
 				versions[p.Module.Path] = p.Module.Version
 			case p.Module.Version != "" && p.Module.Version != first && !slices.Contains(part.ownVersions, p.Module.Path):

@@ -18,7 +18,7 @@ import (
 
 	"github.com/distribution/reference"
 
-	yamlnode "go.yaml.in/yaml/v3"
+	yamlnode "go.yaml.in/yaml/v4"
 
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/genesis"
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/profile"
@@ -210,7 +210,7 @@ func (o *Options) NetworkManifest() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return encodeDocuments(docs)
+	return yamltext.EncodeDocuments(docs)
 }
 
 func (o *Options) networkDocuments() ([]*yamlnode.Node, error) {

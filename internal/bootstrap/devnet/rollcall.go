@@ -9,9 +9,10 @@ import (
 	"path"
 	"slices"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 
 	"github.com/rollcall-dev/rollcall"
+	"github.com/rollcall-dev/rollcall/internal/yamltext"
 )
 
 // This file generates the manifests that install Rollcall itself, from the YAML files that are embedded in the binary.
@@ -31,7 +32,7 @@ func ClusterObjects() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	encoded, err := encodeDocuments(append(crds, others...))
+	encoded, err := yamltext.EncodeDocuments(append(crds, others...))
 	return append([]byte(clusterObjectsHeader), encoded...), err
 }
 
@@ -96,7 +97,7 @@ func (o *Options) RollcallManifest(withArgo bool) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return encodeDocuments(append(docs, role...))
+	return yamltext.EncodeDocuments(append(docs, role...))
 }
 
 // setImageAndNamespace recursively sets Rollcall's image, and the namespace of RBAC subjects.
@@ -169,7 +170,7 @@ func kindOf(d *yaml.Node) string {
 // jobDigest returns a short hash of a Job's YAML and of all template values. The hash is part of the Job's name. A Job is
 // immutable, so a changed Job needs a new name.
 func (t template) jobDigest(job *yaml.Node) (string, error) {
-	encoded, err := encodeDocuments([]*yaml.Node{job})
+	encoded, err := yamltext.EncodeDocuments([]*yaml.Node{job})
 	if err != nil {
 		return "", err
 	}

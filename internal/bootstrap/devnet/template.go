@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 )
 
 // This file implements the small template language of network.yaml. It works on parsed YAML, so that the generated
@@ -30,22 +30,6 @@ func parseDocuments(text []byte) (all []*yaml.Node, err error) {
 		}
 		all = append(all, &n)
 	}
-}
-
-// encodeDocuments serializes nodes as a multi-document YAML file.
-func encodeDocuments(all []*yaml.Node) ([]byte, error) {
-	var b bytes.Buffer
-	e := yaml.NewEncoder(&b)
-	e.SetIndent(2)
-	for _, n := range all {
-		if err := e.Encode(n); err != nil {
-			return nil, fmt.Errorf("write manifest: %w", err)
-		}
-	}
-	if err := e.Close(); err != nil {
-		return nil, fmt.Errorf("write manifest: %w", err)
-	}
-	return b.Bytes(), nil
 }
 
 // A list item with tagEach is repeated for each validator. In each copy, the validator's index replaces

@@ -5,9 +5,10 @@ import (
 	"strconv"
 	"strings"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 
 	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/yamltext"
 )
 
 // sharedStatefulSet is the name of the StatefulSet that runs all validators.
@@ -76,7 +77,7 @@ func (o *Options) ObjectsOfKinds(kinds ...string) ([]byte, error) {
 		}
 		selected = append(selected, doc)
 	}
-	return encodeDocuments(selected)
+	return yamltext.EncodeDocuments(selected)
 }
 
 // repeatStatefulSet replaces the StatefulSet with one copy for each initial validator.

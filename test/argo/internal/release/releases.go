@@ -14,7 +14,7 @@ type Release struct {
 	// in a go.sum.
 	Module, Version, Sum string
 
-	commit, date string // what the module proxy reports as the version's origin
+	commit, date string // what the module proxy reports as the version's origin, if anything
 	additions    []addition
 }
 
@@ -33,9 +33,9 @@ var releases = []Release{
 		additions: []addition{linuxSignals("os-specific")},
 	},
 	{
-		Line: "4.1", Module: "github.com/argoproj/argo-workflows/v4", Version: "v4.1.4",
-		Sum:    "h1:/+7ZnKumIwBmS6z+3zeWvTnhW8c6nun0dLrtcBBRz0A=",
-		commit: "b5b4d665e9be9b87c115f943584c3e0ae96fe073", date: "2026-09-18T08:14:31Z",
+		Line: "4.1", Module: "github.com/argoproj/argo-workflows/v4", Version: "v4.1.8",
+		Sum:    "h1:VhvPER/w6nD3QL1gEsXMY25duqGc2JsZhQQ+dBD3PQw=",
+		commit: "unknown", date: "2026-12-18T15:28:41Z",
 		additions: []addition{linuxSignals("osspecific"), webUI},
 	},
 }

@@ -25,7 +25,7 @@ type Release struct {
 
 // releases are those that a cluster can run, newest first.
 var releases = []Release{
-	{Line: "1.37", Version: "v1.37.3"},
+	{Line: "1.37", Version: "v1.37.4"},
 	{Line: "1.34", Version: "v1.34.3", Prebuilt: true},
 	{Line: "1.33", Version: "v1.33.4", Prebuilt: true},
 	{Line: "1.32", Version: "v1.32.3", Prebuilt: true},
