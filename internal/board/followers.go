@@ -18,8 +18,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/textfile"
 )
 
-// A follower is a chain node of the network that is not a validator: a sentry, an RPC node or a seed. This file checks
-// that the followers keep up with the chain, and adds their rows to the page.
+// This file checks that the followers keep up with the chain, and adds their rows to the page.
 
 // followerPollInterval is how often the followers are queried, and also the timeout of each query.
 const followerPollInterval = 5 * time.Second
@@ -68,8 +67,7 @@ func (b *Board) checkFollowers(ctx context.Context) time.Duration {
 	return followerPollInterval
 }
 
-// followerProblemsFromCensus derives Facts.FollowerProblems from a census (the observed state of all nodes), which has already queried
-// the followers.
+// followerProblemsFromCensus derives Facts.FollowerProblems from a census, which has already queried the followers.
 func followerProblemsFromCensus(c *census.Census) map[string]string {
 	problems := map[string]string{}
 	for _, v := range c.Followers() {
@@ -106,8 +104,6 @@ func (view *View) addFollowers(f *Facts, pageStatus pageState) {
 func (f *Facts) followerNote(ordinal int, pageStatus pageState) (note string, hasProblem bool) {
 	name, recorded := roster.FollowerName(f.Network, ordinal), network.FollowerStatusOf(f.Network, ordinal)
 	problem, queried := f.FollowerProblems[name]
-	// A transition is a change of the node, such as a restart, that an operation has begun. Its Stalled field is set if Rollcall cannot
-	// finish the change without a user's help.
 	switch transition := network.TransitionOf(f.Network, ordinal); {
 	case transition != nil && transition.Stalled == "": // an operation is restarting or changing the follower
 		return strings.ToLower(string(transition.Kind)) + " in progress", false

@@ -100,8 +100,7 @@ func (s *signingStatus) refineState(pageStatus pageState) pageState {
 	return pageStatus
 }
 
-// RenderCensus builds the view from a census (the observed state of all validators and their pods) that the caller has
-// taken itself, as the status command does.
+// RenderCensus builds the view from a census that the caller has taken itself, as the status command does.
 func RenderCensus(vnet *v1alpha1.ValidatorNetwork, c *census.Census, lockStatus *lock.HolderState) View {
 	return Render(&Facts{
 		Now: c.TakenAt, PollingSince: c.TakenAt, Network: vnet, NetworkReadAt: c.TakenAt, Lock: lockStatus,

@@ -24,8 +24,7 @@ import (
 )
 
 // This file connects the board to the API server and the chain nodes. A process in the cluster reaches the nodes
-// directly, and the kubectl plugin reaches them through the API server's pod proxy. A witness is an additional RPC
-// node, listed in spec.chain.witnesses, that shows whether the chain continues.
+// directly, and the kubectl plugin reaches them through the API server's pod proxy.
 
 // DataSource has the functions with which a board reads the cluster and the chain.
 type DataSource struct {

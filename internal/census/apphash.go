@@ -8,6 +8,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
 	"github.com/rollcall-dev/rollcall/internal/diag"
@@ -15,11 +16,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// This file finds chain nodes that have diverged: they have computed a different app hash than the rest of the chain. A
-// witness is an extra RPC node that the user lists in spec.chain.witnesses to confirm the chain's state.
+// This file finds chain nodes that have diverged: they have computed a different app hash than the rest of the chain.
 
 // ReasonDiverged is the health reason of a validator whose node has computed a different app hash than the chain.
-const ReasonDiverged diag.Reason = "Diverged"
+const ReasonDiverged diag.Reason = v1alpha1.ReasonDiverged
 
 // ExitedWithWrongAppHash reports whether a pod's node has last exited because of a wrong app hash.
 func ExitedWithWrongAppHash(pod *corev1.Pod) bool {

@@ -13,8 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// This file reads the consensus data of a census: the chain's height, validator set and latest commits. A witness is an
-// independent RPC node, listed in spec.chain.witnesses.
+// This file reads the consensus data of a census: the chain's height, validator set and latest commits.
 
 // splitForQuery selects the nodes to query first: all nodes that status.roster does not record as signing, and up to
 // maxQueriedSigners of the signing nodes. It returns the other nodes as rest. The roster is the list of validators in
@@ -173,17 +172,6 @@ func (col *Collector) readSetAndCommits(ctx context.Context, census *Census, sou
 	census.source = best.Endpoint
 	col.readHistory(ctx, census, best.Endpoint)
 	return nil
-}
-
-// IsChainIdle reports whether the chain waits for a transaction before it makes a block.
-func (col *Collector) IsChainIdle(ctx context.Context, census *Census) bool {
-	phased, ok := col.Adapter.(chain.PhaseReporter)
-	sources := col.DataSources(census)
-	if !ok || len(sources) == 0 {
-		return false
-	}
-	p, err := phased.Phase(ctx, sources[0].Endpoint)
-	return err == nil && p == chain.PhaseIdle
 }
 
 // MaxRecordedHeightLead is the greatest number of blocks by which the height in the ValidatorNetwork's status can

@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
 	"github.com/rollcall-dev/rollcall/internal/diag"
@@ -22,28 +23,27 @@ import (
 )
 
 // This file determines why a chain has halted, and what the user should do. Its input is one nodeReport for each chain
-// node, with the node's pod, RPC status and log. A handover is an operation that moves a consensus key to a remote
-// signer or to another network.
+// node, with the node's pod, RPC status and log.
 
 // The causes of a halt. Diagnosis.setCause has the message and the advice for most of them.
 const (
-	CauseMissedUpgrade   diag.Reason = "MissedUpgrade"   // the nodes lack the binary for an upgrade
-	CauseHaltHeight      diag.Reason = "HaltHeight"      // the nodes have reached their configured halt height or halt time
-	CauseAppHash         diag.Reason = "AppHashMismatch" // nodes have computed different app hashes
-	CausePreviousHistory diag.Reason = "PreviousHistory" // a node runs on data from before a chain reset
-	CauseBinaryFails     diag.Reason = "BinaryFails"     // the chain binary exits, or cannot execute a block
-	CauseProbeFailed     diag.Reason = "ProbeFailed"     // a failing probe restarts the container
-	CauseOOMKilled       diag.Reason = "OOMKilled"       // the container runs out of memory
-	CauseDiskFull        diag.Reason = "DiskFull"        // a node's disk is full
-	CauseTooLittlePower  diag.Reason = "TooLittlePower"  // too little voting power is online for a quorum
-	CauseNoPeers         diag.Reason = "NoPeers"         // validators have no connected peer
-	CausePeersFailed     diag.Reason = "PeersFailed"     // the validators work, but their sentries or other peers do not
-	CauseStuckRound      diag.Reason = "StuckRound"      // consensus does not leave the prevote step
-	CauseDoubleSignCheck diag.Reason = "DoubleSignCheck" // double_sign_check_height keeps nodes from starting
-	CauseKeyMismatch     diag.Reason = "KeyMismatch"     // a node does not have the key that is staked
-	CauseStartRefused    diag.Reason = "StartRefused"    // rollcall-node refuses to run the chain binary
-	CauseStarting        diag.Reason = "Starting"        // the nodes run, but do not serve RPC yet
-	CauseUnknown         diag.Reason = "Unknown"         // no fault is visible
+	CauseMissedUpgrade   diag.Reason = "MissedUpgrade"            // the nodes lack the binary for an upgrade
+	CauseHaltHeight      diag.Reason = "HaltHeight"               // the nodes have reached their configured halt height or halt time
+	CauseAppHash         diag.Reason = "AppHashMismatch"          // nodes have computed different app hashes
+	CausePreviousHistory diag.Reason = "PreviousHistory"          // a node runs on data from before a chain reset
+	CauseBinaryFails     diag.Reason = "BinaryFails"              // the chain binary exits, or cannot execute a block
+	CauseProbeFailed     diag.Reason = "ProbeFailed"              // a failing probe restarts the container
+	CauseOOMKilled       diag.Reason = "OOMKilled"                // the container runs out of memory
+	CauseDiskFull        diag.Reason = "DiskFull"                 // a node's disk is full
+	CauseTooLittlePower  diag.Reason = "TooLittlePower"           // too little voting power is online for a quorum
+	CauseNoPeers         diag.Reason = "NoPeers"                  // validators have no connected peer
+	CausePeersFailed     diag.Reason = "PeersFailed"              // the validators work, but their sentries or other peers do not
+	CauseStuckRound      diag.Reason = "StuckRound"               // consensus does not leave the prevote step
+	CauseDoubleSignCheck diag.Reason = "DoubleSignCheck"          // double_sign_check_height keeps nodes from starting
+	CauseKeyMismatch     diag.Reason = v1alpha1.ReasonKeyMismatch // a node does not have the key that is staked
+	CauseStartRefused    diag.Reason = "StartRefused"             // rollcall-node refuses to run the chain binary
+	CauseStarting        diag.Reason = "Starting"                 // the nodes run, but do not serve RPC yet
+	CauseUnknown         diag.Reason = "Unknown"                  // no fault is visible
 )
 
 // causeKeyRemoved means that an unfinished handover has removed a validator's key. Any other cause is reported first:

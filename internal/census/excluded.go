@@ -6,10 +6,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 )
 
-// markExcluded finds the bonded validators that will not enter the consensus set, and marks them in the census (the
-// observed state of the network). This happens on chains whose consensus set has fewer places than x/staking has bonded
-// validators. Without the mark, an operation that has staked such a validator would wait in vain for it to join the
-// set.
+// markExcluded finds the bonded validators that will not enter the consensus set, and marks them in the census. This
+// happens on chains whose consensus set has fewer places than x/staking has bonded validators. Without the mark, an
+// operation that has staked such a validator would wait in vain for it to join the set.
 //
 // If the query for a validator fails, the validator is not marked. Operations then keep waiting for it to join, which
 // delays them but is safe.

@@ -12,8 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
 
-// This file decides whether the chain has halted. It uses a Census. A witness is an independent RPC node, listed in
-// spec.chain.witnesses.
+// This file decides whether the chain has halted. It uses a Census.
 
 // ChainProgress states whether a chain produces blocks.
 type ChainProgress int

@@ -6,6 +6,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -34,26 +35,26 @@ const (
 // The reasons for a validator's state. "Node" means the chain node, except in ReasonNodeLost.
 const (
 	ReasonSigning          diag.Reason = "Signing"
-	ReasonJoining          diag.Reason = "Joining"      // entered the set within the last commits
-	ReasonNotSigning       diag.Reason = "Silent"       // does not sign, and neither pod nor node shows why
-	ReasonMissesBlocks     diag.Reason = "MissesBlocks" // signs, but too few blocks for the slashing window
-	ReasonWrongKey         diag.Reason = "WrongKey"     // the chain node runs with another consensus key
+	ReasonJoining          diag.Reason = "Joining"             // entered the set within the last commits
+	ReasonNotSigning       diag.Reason = v1alpha1.ReasonSilent // does not sign, and neither pod nor node shows why
+	ReasonMissesBlocks     diag.Reason = "MissesBlocks"        // signs, but too few blocks for the slashing window
+	ReasonWrongKey         diag.Reason = "WrongKey"            // the chain node runs with another consensus key
 	ReasonNotSynced        diag.Reason = "NotSynced"
 	ReasonNoPeers          diag.Reason = "NoPeers"
-	ReasonStuck            diag.Reason = "NodeStuck" // the chain node has stopped, while the chain continues
+	ReasonStuck            diag.Reason = v1alpha1.ReasonNodeStuck // the chain node has stopped, while the chain continues
 	ReasonNodeUnreachable  diag.Reason = "NodeUnreachable"
-	ReasonPodMissing       diag.Reason = "PodMissing"
-	ReasonClusterUnknown   diag.Reason = "ClusterUnknown" // its Kubernetes cluster cannot be read
-	ReasonPodOverdue       diag.Reason = "PodOverdue"     // the pod still exists after its deletion time
-	ReasonNodeLost         diag.Reason = "NodeLost"       // the pod's Kubernetes node does not respond
+	ReasonPodMissing       diag.Reason = v1alpha1.ReasonPodMissing
+	ReasonClusterUnknown   diag.Reason = v1alpha1.ReasonClusterUnknown // its Kubernetes cluster cannot be read
+	ReasonPodOverdue       diag.Reason = "PodOverdue"                  // the pod still exists after its deletion time
+	ReasonNodeLost         diag.Reason = v1alpha1.ReasonNodeLost       // the pod's Kubernetes node does not respond
 	ReasonPodTerminating   diag.Reason = "PodTerminating"
 	ReasonPodCrashing      diag.Reason = "PodCrashing"
-	ReasonPodStuck         diag.Reason = "PodStuck" // the pod cannot be scheduled or started
+	ReasonPodStuck         diag.Reason = v1alpha1.ReasonPodStuck // the pod cannot be scheduled or started
 	ReasonPodNotReady      diag.Reason = "PodNotReady"
-	ReasonJailed           diag.Reason = "Jailed"
-	ReasonTombstoned       diag.Reason = "Tombstoned"
-	ReasonOutsideActiveSet diag.Reason = "OutsideActiveSet"
-	ReasonNotStaked        diag.Reason = "NotStaked"
+	ReasonJailed           diag.Reason = v1alpha1.ReasonJailed
+	ReasonTombstoned       diag.Reason = v1alpha1.ReasonTombstoned
+	ReasonOutsideActiveSet diag.Reason = v1alpha1.ReasonOutsideActiveSet
+	ReasonNotStaked        diag.Reason = v1alpha1.ReasonNotStaked
 	ReasonKeyMoved         diag.Reason = "Elsewhere" // its key was handed over to another network
 )
 
@@ -62,7 +63,7 @@ const (
 	ReasonProducing            diag.Reason = "Producing"
 	ReasonIdle                 diag.Reason = "Idle"
 	ReasonValidatorsNotSigning diag.Reason = "MembersSilent"
-	ReasonHalted               diag.Reason = "ChainHalted"
+	ReasonHalted               diag.Reason = v1alpha1.ReasonChainHalted
 )
 
 // Verdict is the health of one validator or of the chain.

@@ -17,8 +17,7 @@ import (
 )
 
 // This file counts a network's validators after a chain reset, when the ValidatorNetwork's status still describes the
-// old chain. Validators are identified by their ordinal, their number in the network. A witness is an extra RPC
-// node that the user lists in spec.chain.witnesses to confirm the chain's state.
+// old chain. Validators are identified by their ordinal, their number in the network.
 
 // CountValidatorsInSet counts the network's validators in the validator set of a new chain, whether or not their nodes
 // respond. It returns 0 if the chain has no validator set yet.

@@ -21,9 +21,6 @@ import (
 // This file checks which consensus key a validator's next pod would get from its Secret. The result is stored as
 // KeyMismatch in the validator's entry of status.roster, the list of validators in the ValidatorNetwork's status. The
 // value is empty for the right key. Otherwise it is the address of the wrong key, or one of the constants below.
-//
-// A handover is an operation that moves a consensus key to a remote signer or to another ValidatorNetwork on the same
-// chain.
 
 // The values of RosterEntry.KeyMismatch that are not addresses.
 const (

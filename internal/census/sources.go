@@ -12,7 +12,7 @@ import (
 )
 
 // This file selects the chain nodes from which blocks are read, and reads commits from them. The selection is based on
-// a Census. A witness is an independent RPC node, listed in spec.chain.witnesses.
+// a Census.
 
 // Source is a node at the chain's head, from which blocks and state can be read.
 type Source struct {

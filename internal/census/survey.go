@@ -21,7 +21,7 @@ import (
 )
 
 // This file collects the data from which a chain halt is diagnosed: the pod, RPC status, app hash and log of each chain
-// node. A witness is an independent RPC node, listed in spec.chain.witnesses.
+// node.
 
 // nodeReport is the data on one node from which a halt is diagnosed.
 type nodeReport struct {

@@ -10,10 +10,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 )
 
-// ReadWaitingValidators finds the validators that wait for a place in the active set, and stores them in the census
-// (the observed state of the network). When the validators in leaving are unstaked, the strongest waiting validators
-// take their places. A successor that does not sign could cost the chain its quorum, so the quorum check needs this
-// list.
+// ReadWaitingValidators finds the validators that wait for a place in the active set, and stores them in the census.
+// When the validators in leaving are unstaked, the strongest waiting validators take their places. A successor that
+// does not sign could cost the chain its quorum, so the quorum check needs this list.
 func (col *Collector) ReadWaitingValidators(ctx context.Context, census *Census, leaving []Validator) error {
 	// The query lists all validators of the chain, so skip it unless a place in the set becomes free.
 	lister, ok := col.Adapter.(chain.CandidateLister)

@@ -19,9 +19,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// This file queries the witnesses, and cross-checks their blocks with those of the network's own nodes. A witness is an
-// RPC node that is not one of the network's validators, and so shows whether the chain continues without them. The
-// results are part of a Census.
+// This file queries the witnesses, and cross-checks their blocks with those of the network's own nodes. The results are
+// part of a Census.
 
 const (
 	// witnessTimeout bounds the query of one witness, including its retries.

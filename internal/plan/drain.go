@@ -144,7 +144,6 @@ func globalDrainBlocker(vnet *v1alpha1.ValidatorNetwork, observed *census.Census
 	if unknown := latest.UnreadableNodes(); len(unknown) > 0 {
 		return fmt.Sprintf("cluster %s cannot be read, and its budgets may be open", latest.ByOrdinal[unknown[0]].Cluster)
 	}
-	// A transition is a node's unfinished restart, key change or data replacement.
 	if pending := network.NodesInBlockingTransition(vnet); len(pending) > 0 {
 		return fmt.Sprintf("%s has a pending %s", observed.DisplayName(pending[0]), strings.ToLower(string(network.TransitionOf(vnet, pending[0]).Kind)))
 	}

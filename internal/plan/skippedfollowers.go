@@ -15,8 +15,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// This file decides which followers an upgrade or a recovery skips, and which validators depend on them. A
-// follower is a managed node without a stake, such as a sentry.
+// This file decides which followers an upgrade or a recovery skips, and which validators depend on them.
 
 // UsesOtherRepository reports whether a follower's image comes from another repository than every validator's image,
 // and than newImage (which can be empty). Such a follower might run another binary or start script, so it must not get

@@ -14,9 +14,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/transition"
 )
 
-// A transition is a node's restart, key change or data replacement. It is recorded in the network's status from its
-// start until its result is verified. A transition is stalled if it cannot continue without a user. This file decides
-// what can be done about a recorded transition.
+// A transition is recorded in the network's status from its start until its result is verified. It is stalled if it
+// cannot continue without a user. This file decides what can be done about a recorded transition.
 
 // FinishCommand returns the command that finishes the named node's transition. The roll command is returned without the
 // name, so that it also continues with the other nodes.

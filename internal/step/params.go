@@ -13,8 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/plan"
 )
 
-// Common is the part of the configuration that every step has. A run is the Workflow, Job or Pod that executes the
-// steps of one operation.
+// Common is the part of the configuration that every step has.
 //
 // Drift is a difference between the desired and the observed state. The reconcile step detects drift, and starts a run
 // that corrects it, called a repair.

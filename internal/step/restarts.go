@@ -11,9 +11,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// This file decides whether a run (one execution of an operation) is allowed to restart pods. A repair is a run that
-// corrects a difference between the desired and the observed state (drift), usually started by reconcile without a
-// user.
+// This file decides whether a run is allowed to restart pods. A repair is a run that corrects a difference between the
+// desired and the observed state (drift), usually started by reconcile without a user.
 
 // checkRestartsAllowed returns an error if the operation would restart a pod or change a key that Rollcall does not
 // control. A resumed run is exempt, because its remaining work has already passed this check.

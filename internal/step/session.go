@@ -36,8 +36,7 @@ import (
 // Session holds what a step works with: the run's parameters and the Kubernetes clients. Depending on the step's
 // options, it also holds the ValidatorNetwork, the chain adapter, the workloads and the lock.
 //
-// A run is the Workflow, Job or Pod that executes the steps of one operation. The member clusters are the Kubernetes
-// clusters of a network that spans several.
+// The member clusters are the Kubernetes clusters of a network that spans several.
 type Session struct {
 	Step   string
 	Common Common

@@ -12,9 +12,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// A transition is the record of an unfinished change to a chain node, such as a restart. It is stalled if it cannot
-// continue without a user. An operation reports a stall by returning the error that NeedsUser creates. When the step
-// returns that error, this package writes the stall to the ValidatorNetwork's status.
+// A transition is stalled if it cannot continue without a user. An operation reports a stall by returning the error
+// that NeedsUser creates. When the step returns that error, this package writes the stall to the ValidatorNetwork's
+// status.
 
 // stallError is the failure of transitions that need a user.
 type stallError struct {

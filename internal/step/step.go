@@ -1,7 +1,7 @@
-// Package step is the runtime of every step. A step is one part of an operation such as a scale-up,
-// and usually runs as one container of an Argo Workflow. The package loads the configuration from
-// the environment, opens a Session on the cluster, and turns the step's result into logs, outputs,
-// a termination message and an exit code.
+// Package step is the runtime of every step. A step is one part of an operation such as a scale-up, and usually runs as
+// one container of an Argo Workflow. A run is the Workflow, Job or Pod that executes the steps of one operation. The
+// package loads the configuration from the environment, opens a Session on the cluster, and turns the step's result
+// into logs, outputs, a termination message and an exit code.
 //
 // A configuration error lists every problem, and nothing is changed before the configuration is
 // valid. SIGTERM and SIGINT cancel the step's context. The exit code is fault.CodeOf of the step's

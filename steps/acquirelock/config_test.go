@@ -9,7 +9,6 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/acquirelock"
 )
 
-// Programs that were written against release e28d76e may call this method of any step's Config.
 func TestAConfigReportsARepair(t *testing.T) {
 	var cfg acquirelock.Config
 	t.Setenv("ROLLCALL_REASON", "drift: a user's own text")

@@ -165,8 +165,7 @@ type unsentError struct{ error }
 
 func (u unsentError) Unwrap() error { return u.error }
 
-// pickBatch returns the validators to stake next, and how many of them fit in one batch. observed is the current state
-// of the pods and the chain.
+// pickBatch returns the validators to stake next, and how many of them fit in one batch.
 func (q *stakingQueue) pickBatch(observed *census.Census) (staking.BatchChoice, error) {
 	q.starting = nil
 	var ready, lagging, starting []census.Validator

@@ -100,8 +100,7 @@ func unstake(ctx context.Context, s *step.Session, cfg Config) (step.Result, err
 // withdrawalDelay is the number of blocks after which every node's staking record shows a withdrawal.
 const withdrawalDelay = 3
 
-// pickBatch returns the validators to unstake, and how many of them fit in one batch. observed is the current state of
-// the pods and the chain.
+// pickBatch returns the validators to unstake, and how many of them fit in one batch.
 //
 // withdrawalHeights holds, by ordinal, the height at which this step has withdrawn each stake. Two kinds of validators
 // still look staked after the withdrawal: a tombstoned validator, whose status never changes, and a validator that

@@ -8,8 +8,7 @@ import (
 )
 
 // This file defines the Prometheus metrics about the chain as a whole. The verdict is Rollcall's overall assessment of
-// the network's health. A witness is a chain node that Rollcall queries, besides the validators' own nodes, to find out
-// whether the chain continues.
+// the network's health.
 
 var (
 	verdictState    = newMetricDesc("verdict", "1 for the network's state, and 0 for the others: Healthy, Degraded, Halted or Unknown.", "state")

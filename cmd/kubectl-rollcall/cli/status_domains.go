@@ -28,8 +28,8 @@ func (view statusView) powerDistributions() []domains.Distribution {
 		return nil
 	}
 	// The distribution is based on the signatures of the last commits. Omit it if those signatures no longer show who is signing. That is
-	// the case if the current signers are unknown, or if the halt is so recent that the health evaluation reports it but the census (the
-	// observed state) does not yet.
+	// the case if the current signers are unknown, or if the halt is so recent that the health evaluation reports it but the census does
+	// not yet.
 	if health := view.verdict(); !health.SignersKnown || health.State == verdict.Halted && !view.census.IsHalted() {
 		return nil
 	}

@@ -82,8 +82,7 @@ func (view statusView) hasRepairAdvice(node string) bool {
 }
 
 // describeJailRisk returns text that states whether a validator is jailed, or at which height it will be jailed for missing blocks. The
-// text is empty if neither applies. The chain node with the given ordinal must have a transition (an unfinished change, such as a restart),
-// which records that height.
+// text is empty if neither applies. The chain node with the given ordinal must have a transition, which records that height.
 func describeJailRisk(n *v1alpha1.ValidatorNetwork, ordinal int) remedy.Advice {
 	entry, jailHeight := network.RosterEntryOf(n, ordinal), network.TransitionOf(n, ordinal).JailHeight
 	switch {

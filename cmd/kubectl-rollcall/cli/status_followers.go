@@ -10,8 +10,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// liveFollower is the current state of a follower, in the output of the command status. A follower is a chain node that is not a validator: a
-// sentry, an RPC node or a seed.
+// liveFollower is the current state of a follower, in the output of the command status.
 type liveFollower struct {
 	Name      string         `json:"name"`
 	Cluster   string         `json:"cluster,omitempty"`

@@ -169,9 +169,8 @@ func (view statusView) writeValidatorRows(w io.Writer, n *v1alpha1.ValidatorNetw
 	}
 }
 
-// writeAdviceRow prints the advice for a chain node's problem. It prints nothing for a chain node with a transition (an unfinished change,
-// such as a restart), because the transition's own row has the advice. The advice for a lost Kubernetes node or an overdue pod is printed
-// even during a transition.
+// writeAdviceRow prints the advice for a chain node's problem. It prints nothing for a chain node with a transition, because the
+// transition's own row has the advice. The advice for a lost Kubernetes node or an overdue pod is printed even during a transition.
 func (view statusView) writeAdviceRow(ordinal int, problem diag.Finding, row func(label, text string)) {
 	isPodLost := problem.Reason == census.ReasonNodeLost || problem.Reason == census.ReasonPodOverdue
 	hasOtherAdvice := network.TransitionOf(view.Network, ordinal) != nil || view.hasRepairAdvice(problem.Subject())

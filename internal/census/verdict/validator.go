@@ -57,11 +57,6 @@ type Validator struct {
 // IsSigning reports whether the validator signs now.
 func (v Validator) IsSigning() bool { return v.SigningState == Signing }
 
-// ShouldSign reports whether the validator should sign now.
-func (v Validator) ShouldSign() bool {
-	return v.SigningState != Joining && v.SigningState != NotRequired
-}
-
 // IsFailing reports whether the validator should sign, but does not because of a fault of its own. It stays true when
 // the chain jails the validator for downtime.
 func (v Validator) IsFailing() bool {

@@ -13,10 +13,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// Each run of Rollcall (one execution of an operation) holds the network's lock, and has a fencing token: a number that
-// rises with every acquisition of the lock. A run writes its token into each workload that it changes, and never
-// changes a workload that has a higher token. So a run that has lost the lock cannot overwrite a newer run's changes.
-// This file reads those tokens.
+// Each run of Rollcall holds the network's lock, and has a fencing token: a number that rises with every acquisition of
+// the lock. A run writes its token into each workload that it changes, and never changes a workload that has a higher
+// token. So a run that has lost the lock cannot overwrite a newer run's changes. This file reads those tokens.
 
 // FencingRecord is the fencing token and the network of the last run that changed a workload. The zero value means that
 // no run has changed the workload.

@@ -19,8 +19,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// TokenAnnotation of a StatefulSet holds the fencing token of the run (one execution of a Rollcall operation) that last
-// changed the StatefulSet. The token is a number that rises with every acquisition of the network's lock.
+// TokenAnnotation of a StatefulSet holds the fencing token of the run that last changed the StatefulSet. The token is a
+// number that rises with every acquisition of the network's lock.
 const TokenAnnotation = "rollcall.dev/token"
 
 // NetworkAnnotation of a StatefulSet holds the name of the ValidatorNetwork whose run wrote

@@ -20,10 +20,10 @@ import (
 // last accepted plan. Before it exists, the desired count selects the first validators in the spec's order.
 const (
 	// OrderChanged means that an edit of spec.retired or spec.workload.names contradicts status.members.
-	OrderChanged diag.Reason = "OrderChanged"
+	OrderChanged diag.Reason = v1alpha1.ReasonOrderChanged
 	// OrderContradicted means that status.members is not recorded yet, and the spec selects other validators than those
 	// that have a stake on the chain.
-	OrderContradicted diag.Reason = "OrderContradictsChain"
+	OrderContradicted diag.Reason = v1alpha1.ReasonOrderContradictsChain
 )
 
 // reportUnverifiedOrder checks a network that has no status.members yet. If applying the spec would stake or unstake a

@@ -3,6 +3,7 @@ package drift
 import (
 	"fmt"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/fault"
@@ -16,7 +17,7 @@ const (
 	// Diverged is the kind of drift in which a node has computed another app hash than the chain.
 	Diverged = census.ReasonDiverged
 	// HaltHeightPending is the kind of drift in which the nodes' halt height does not match spec.upgrades.
-	HaltHeightPending diag.Reason = "HaltHeightPending"
+	HaltHeightPending diag.Reason = v1alpha1.ReasonHaltHeightPending
 )
 
 // reportDivergence reports a node with a wrong app hash, and returns true if the validator needs no further checks. A

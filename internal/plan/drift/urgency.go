@@ -12,7 +12,7 @@ import (
 )
 
 // A repair that keeps failing is normally postponed for some minutes. This file decides which repairs are too urgent
-// for that. A transition is a node's unfinished restart, key change or data replacement.
+// for that.
 
 // isUrgent reports whether postponing a repair could get a validator jailed, or could cause or prolong a halt.
 func (f *finder) isUrgent(repair *Repair) bool {

@@ -14,8 +14,7 @@ import (
 )
 
 // This file chooses the pod templates for a chain upgrade, or for a recovery from a halt. A node is a chain node,
-// identified by its ordinal. A revision is one version of a StatefulSet's pod template. A template is pending if a
-// user has edited it, but the pods do not run it yet.
+// identified by its ordinal. A template is pending if a user has edited it, but the pods do not run it yet.
 //
 // In an upgrade or a recovery all nodes restart together, so a pending template cannot be tested on one node first.
 // The new image is therefore added to the base revision, which the nodes are known to work with. For example, the

@@ -15,9 +15,8 @@ import (
 // This file chooses the revision for the restart of one node, and the revision to roll back to if the node then fails
 // to sign.
 //
-// A revision is one version of a StatefulSet's pod template. A node's proven revision is the revision with which it
-// last worked, and is the usual rollback target. The base revision is the revision that suits all nodes of a
-// StatefulSet best.
+// A node's proven revision is the revision with which it last worked, and is the usual rollback target. The base
+// revision is the revision that suits all nodes of a StatefulSet best.
 //
 // A rollback must not cross a chain upgrade or a data migration. If the binary of revision B migrates the database,
 // the earlier revision A may be unable to open it. A is then called superseded.

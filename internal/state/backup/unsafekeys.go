@@ -14,7 +14,7 @@ import (
 
 // A consensus key may have moved to another signer, or been replaced, since a backup was taken. Restoring that key
 // could make the validator sign twice. This file finds such keys, mostly from status.roster, the list of validators and
-// their state. A handover is the move of a key to another signer, or to another ValidatorNetwork on the same chain.
+// their state.
 
 // LiveState is what is known about a network's keys at the time of a restore.
 type LiveState struct {

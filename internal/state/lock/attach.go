@@ -12,9 +12,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// A run is the Workflow, Job or Pod that carries out an operation. Each step of a run is a separate process, and only
-// the first step acquires the lock. This file lets the later steps find that hold: the run's ownership of the lock,
-// identified by its fencing token.
+// Each step of a run is a separate process, and only the first step acquires the lock. This file lets the later steps
+// find that hold: the run's ownership of the lock, identified by its fencing token.
 
 // Attach finds the hold that an earlier step of the same run acquired. It only reads: the first renewal by KeepRenewed
 // or Check records this step as the holder. If the run no longer holds the lock, the error is fault.LockLost, and names

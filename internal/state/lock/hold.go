@@ -17,9 +17,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// Hold is this run's ownership of the lock, from its acquisition to its release or loss. A run is the Workflow, Job or
-// Pod that carries out an operation. If the lock spans several Kubernetes clusters (the member clusters), the run holds
-// it while a majority of them confirm that. A Hold is safe for concurrent use.
+// Hold is this run's ownership of the lock, from its acquisition to its release or loss. If the lock spans several
+// Kubernetes clusters (the member clusters), the run holds it while a majority of them confirm that. A Hold is safe for
+// concurrent use.
 type Hold struct {
 	lock       *Lock
 	token      int64

@@ -9,7 +9,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// This file maintains status.followers. A follower is a full node that signs for no validator, such as a sentry.
+// This file maintains status.followers.
 
 // FollowerStatusOf returns the status of a follower; nil if it has none.
 func FollowerStatusOf(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.FollowerStatus {

@@ -18,7 +18,7 @@ import (
 )
 
 // This file records the life cycle of an operation in status.lastOperation and status.history, and sets the conditions
-// that go with it. A run is the Workflow, Job or Pod that carries out an operation.
+// that go with it.
 
 // maxHistory is how many ended operations status.history keeps. It is the CRD's limit.
 const maxHistory = 20
@@ -216,8 +216,8 @@ func CompleteOperation(n *v1alpha1.ValidatorNetwork, runUID, step, message strin
 	}
 }
 
-// setStalledIfTransitionStalled sets the Stalled condition if a transition (the record of a pod restart in progress) needs a
-// user's action. It reports whether there is such a transition.
+// setStalledIfTransitionStalled sets the Stalled condition if a transition needs a user's action. It reports whether
+// there is such a transition.
 func setStalledIfTransitionStalled(n *v1alpha1.ValidatorNetwork) bool {
 	message := describeStalledTransitions(n)
 	if message != "" {

@@ -14,7 +14,7 @@ import (
 // runs in and its public key. Operations that run in the other clusters need both values, even while the validator's
 // own cluster is unreachable.
 
-// recordPlacement records a validator's cluster and public key in its entry of status.roster. observed is the census.
+// recordPlacement records a validator's cluster and public key in its entry of status.roster.
 func recordPlacement(entry *v1alpha1.RosterEntry, observed *census.Census, validator census.Validator) {
 	entry.Cluster = clusterToRecord(entry, observed, validator)
 	if validator.SetEntry != nil && observed.NodeStates.Layout.IsMultiCluster() {

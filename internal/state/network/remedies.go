@@ -27,9 +27,8 @@ func AdviceFromMessage(n *v1alpha1.ValidatorNetwork, message string) remedy.Advi
 	return remedy.RestoreAdvice(message, commands)
 }
 
-// MarkTransitionsStalled records in the transitions (the records of pod restarts in progress) of the given chain nodes
-// that the restarts cannot continue without a user's action. advice explains that action. ordinals are the nodes'
-// indexes in the network.
+// MarkTransitionsStalled records in the transitions of the given chain nodes that the restarts cannot continue without
+// a user's action. advice explains that action. ordinals are the nodes' indexes in the network.
 func MarkTransitionsStalled(n *v1alpha1.ValidatorNetwork, ordinals []int, advice remedy.Advice) {
 	text := advice.String()
 	for _, ordinal := range ordinals {

@@ -69,8 +69,7 @@ func savePreviousRevision(n *v1alpha1.ValidatorNetwork, ordinal int, next *v1alp
 }
 
 // observeRevisions records the revisions of working pods that Rollcall has not restarted itself: the pods of an adopted
-// or restored network, and those that another tool has replaced. observed is the
-// state of the pods and the chain.
+// or restored network, and those that another tool has replaced.
 func observeRevisions(n *v1alpha1.ValidatorNetwork, observed *census.Census) {
 	for _, nodes := range [][]census.Validator{observed.Validators, observed.AuxiliaryNodes} {
 		for _, node := range nodes {

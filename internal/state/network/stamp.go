@@ -114,10 +114,9 @@ func (r *mergedNetwork) nextStamp(desired document) stamp {
 		if source := r.sectionSources[name]; source != nil {
 			sectionVersion = source.stamp.Sections[name]
 		}
-		// A run (one execution of an operation) raises spec.token when it accepts a desired number of validators.
-		// Another cluster's copy might still have an earlier request for a different number, and the accepted number
-		// must win against that request in the next merge. So the membership section gets a new version, even if its
-		// content is unchanged.
+		// A run raises spec.token when it accepts a desired number of validators. Another cluster's copy might still
+		// have an earlier request for a different number, and the accepted number must win against that request in the
+		// next merge. So the membership section gets a new version, even if its content is unchanged.
 		acceptsPlan := name == membershipSection && specToken > r.network.Spec.Token
 		if acceptsPlan || sectionVersion.Revision == 0 || sectionVersion.Digest != sections[name].digest {
 			sectionVersion = version{

@@ -6,8 +6,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census/verdict"
 )
 
-// EvaluateHealth evaluates a network's health against its desired number of validators. observed is the state of the
-// pods and the chain, and may be nil.
+// EvaluateHealth evaluates a network's health against its desired number of validators. observed may be nil.
 func EvaluateHealth(n *v1alpha1.ValidatorNetwork, observed *census.Census, options verdict.Options) verdict.Verdict {
 	inputs := CountInputs{RunningValidators: n.Status.Validators}
 	if observed != nil {

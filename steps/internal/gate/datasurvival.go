@@ -26,7 +26,7 @@ import (
 
 // This file checks whether a chain node's data has survived its restart, and records the result in the
 // ValidatorNetwork's status.storage. Baselines holds each node's height from before the restart, in the node's
-// transition (the record of an unfinished restart).
+// transition.
 
 // dataError is a loss of chain data, or a failure to rule one out.
 type dataError struct {

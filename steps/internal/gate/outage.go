@@ -20,9 +20,8 @@ import (
 )
 
 // This file estimates how long a validator is down during a restart, and decides when a restart must be rolled back so
-// that the validator is not jailed. A transition is the record of the restart in the ValidatorNetwork's status. Its
-// Height is the block height at which the restart began, and its JailHeight is the height at which the chain would jail
-// the validator (0 if unknown).
+// that the validator is not jailed. A transition's Height is the block height at which the restart began, and its
+// JailHeight is the height at which the chain would jail the validator (0 if unknown).
 
 // RestartTime returns how long a restart is expected to take, if the node shuts down promptly.
 func (g *Gate) RestartTime() time.Duration {

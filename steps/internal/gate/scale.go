@@ -80,7 +80,7 @@ func FenceOldNode(ctx context.Context, session *step.Session, ordinal int, clust
 }
 
 // DeleteSurplusPods deletes the pods that a scale-down is about to remove, if the chain could not tolerate the same
-// number of evictions. observed is the state of the pods and the chain.
+// number of evictions.
 //
 // The reason is a gap in PodDisruptionBudgets. Suppose that a StatefulSet is scaled from 5 pods to 4, with
 // maxUnavailable 1. The budget now requires only 3 healthy pods, but counts 5 until the removed pod terminates. A node

@@ -31,9 +31,9 @@ func (e RejectedError) Error() string { return e.Cause.Error() }
 
 func (e RejectedError) Unwrap() error { return e.Cause }
 
-// Check returns the change that makes the nodes' halt-height setting match spec.upgrades. It returns an error
-// unless every node will stop at the next halt height. If the returned change removes the setting, the caller can apply
-// it even if there is an error. snapshot is the observed state of the pods and the chain.
+// Check returns the change that makes the nodes' halt-height setting match spec.upgrades. It returns an error unless
+// every node will stop at the next halt height. If the returned change removes the setting, the caller can apply it
+// even if there is an error.
 func Check(ctx context.Context, session *step.Session, snapshot *census.Census) (plan.HaltHeightChange, error) {
 	session.ReadIgnoredHaltHeights(ctx, snapshot)
 	change := plan.PendingHaltHeight(session.Network, snapshot, session.DesiredValidators)

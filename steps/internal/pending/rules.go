@@ -14,11 +14,10 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
-// This file decides, for each operation, what happens to an unfinished change that an earlier run (one execution of an
-// operation) has left: whether the operation continues the change, ignores it, or is blocked by it.
+// This file decides, for each operation, what happens to an unfinished change that an earlier run has left: whether the
+// operation continues the change, ignores it, or is blocked by it.
 
-// situation describes a validator's pending transition in relation to the current run. A transition is an unfinished
-// change, such as a restart or a key rotation. It is stalled if it needs manual intervention.
+// situation describes a validator's pending transition in relation to the current run.
 type situation struct {
 	*v1alpha1.Transition
 	isDesired            bool // the validator is in the desired set of this run
@@ -35,8 +34,7 @@ type situation struct {
 	haltHeightUrgent     bool // the run changes a halt height that cannot wait
 }
 
-// situationOf describes a validator that has a pending transition. snapshot is the observed state of the pods and the
-// chain, and may be nil.
+// situationOf describes a validator that has a pending transition. snapshot may be nil.
 func situationOf(session *step.Session, snapshot *census.Census, ordinal int) situation {
 	return situation{
 		Transition:  network.TransitionOf(session.Network, ordinal),

@@ -27,8 +27,8 @@ import (
 //   - the spec was edited;
 //   - a manifest specifies a new validator count.
 //
-// Every status write needs a fencing token, the number that rises whenever a run (one execution of an operation)
-// acquires the network's lock. This process holds no lock, so it writes with the last run's token.
+// Every status write needs a fencing token, the number that rises whenever a run acquires the network's lock. This
+// process holds no lock, so it writes with the last run's token.
 func recordDrift(ctx context.Context, s *step.Session, observed *census.Census, report drift.Report, lockToken int64) error {
 	drifted := len(report.Differences) > 0
 	countInputs := network.CountInputs{RunningValidators: int32(observed.CurrentValidatorCount()), LockToken: lockToken}

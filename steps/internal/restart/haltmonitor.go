@@ -15,9 +15,9 @@ import (
 const (
 	// diagnosisInterval is how often a wait on a halted chain repeats the diagnosis.
 	diagnosisInterval = 20 * time.Second
-	// haltTimeout is how long a run (one execution of an operation) keeps the network's lock while it only waits for a
-	// halted chain. A lost node may return in that time. If the chain is still halted after that time, the run ends and
-	// frees the lock, so that another operation can fix the halt.
+	// haltTimeout is how long a run keeps the network's lock while it only waits for a halted chain. A lost node may
+	// return in that time. If the chain is still halted after that time, the run ends and frees the lock, so that
+	// another operation can fix the halt.
 	haltTimeout = 2 * time.Minute
 )
 

@@ -18,9 +18,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// This file handles in-flight transactions: an earlier run (one execution of an operation) has broadcast them, and has
-// ended before it learned the result. They are stored in status.roster, the ValidatorNetwork's list of validators. A
-// new run must wait for them, because they can still change the validator set.
+// This file handles in-flight transactions: an earlier run has broadcast them, and has ended before it learned the
+// result. They are stored in status.roster, the ValidatorNetwork's list of validators. A new run must wait for them,
+// because they can still change the validator set.
 
 // Further final states of a transaction. This package determines them; no chain adapter reports them.
 const (

@@ -21,8 +21,8 @@ import (
 const writeBatchingDelay = 50 * time.Millisecond
 
 // Sender sends the transactions of a batch of validators. Before each broadcast, it records the transaction in
-// status.roster, the ValidatorNetwork's list of validators. If this process dies, a later run (one execution of an
-// operation) can then find the outcome. Transact may be called concurrently for different validators.
+// status.roster, the ValidatorNetwork's list of validators. If this process dies, a later run can then find the
+// outcome. Transact may be called concurrently for different validators.
 type Sender struct {
 	session *step.Session
 	batch   roster.Ordinals

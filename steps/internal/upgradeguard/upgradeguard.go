@@ -23,7 +23,7 @@ import (
 )
 
 // RequireNoImminentUpgrade returns an error if an upgrade that Rollcall must deploy is imminent. It also returns the
-// chain's next upgrade. snapshot is the observed state of the pods and the chain.
+// chain's next upgrade.
 func RequireNoImminentUpgrade(ctx context.Context, session *step.Session, snapshot *census.Census) (chain.Upgrade, error) {
 	planSource, ok := haltheight.PlanSource(session)
 	sources := session.DataSources(snapshot)

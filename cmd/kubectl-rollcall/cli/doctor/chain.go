@@ -130,8 +130,8 @@ func (e *examination) describeNodeError(collector *census.Collector, ordinal int
 	return fmt.Sprintf("%s does not respond on port %s: %s", e.layout.PodName(ordinal), address.Port(), step.ErrorLine(err))
 }
 
-// Consensus returns the check of whether the chain produces blocks and the desired validators sign. observed is the current state of the
-// pods and the chain, and desired has the ordinals of the desired validators.
+// Consensus returns the check of whether the chain produces blocks and the desired validators sign. desired has the
+// ordinals of the desired validators.
 func Consensus(n *v1alpha1.ValidatorNetwork, observed *census.Census, desired []int) diag.Finding {
 	const maxFixes = 3
 	e := &examination{network: n}

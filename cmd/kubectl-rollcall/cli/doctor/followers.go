@@ -11,8 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// checkFollowers reports on the followers in spec.workload.followers. A follower is a chain node that is not a validator, such as a sentry, an
-// RPC node or a seed. A failed follower is only a warning, because it has no voting power.
+// checkFollowers reports on the followers in spec.workload.followers. A failed follower is only a warning, because it has no voting power.
 func (e *examination) checkFollowers(observed *census.Census) {
 	checksBefore := len(e.checks)
 	for _, follower := range observed.Followers() {

@@ -8,8 +8,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/diag"
 )
 
-// checkChainHalt reports the likely cause if the chain is halted, and lists the chain nodes grouped by their state. observed is the current
-// state of the pods and the chain. If that state could not be read, observed is nil and observeErr is the reason.
+// checkChainHalt reports the likely cause if the chain is halted, and lists the chain nodes grouped by their state. If
+// the census could not be taken, observed is nil and observeErr is the reason.
 func (e *examination) checkChainHalt(ctx context.Context, observed *census.Census, observeErr error) {
 	diagnosis := live.Diagnose(ctx, e.session, e.network, observed, observeErr)
 	if diagnosis == nil {

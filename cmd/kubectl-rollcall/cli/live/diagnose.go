@@ -11,8 +11,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// Diagnose finds the likely cause of a chain halt. observed is the census. If the census could not be taken, observed is nil and
-// censusErr is the reason.
+// Diagnose finds the likely cause of a chain halt. If the census could not be taken, observed is nil and censusErr is the
+// reason.
 //
 // A diagnosis is made if the census shows a halt, or if the census has failed because no chain node has a pod or responds. In the second
 // case the halt is not certain, so a diagnosis with an unknown cause is dropped. Without a diagnosis, the result is nil.

@@ -128,8 +128,8 @@ func takeUpToDateCensus(ctx context.Context, session *step.Session, opts plannin
 }
 
 // checkEarlierAttempt returns an error if this run is a retry that must not continue: the pod template has changed
-// since the earlier attempt, or a restart of that attempt has failed. The status keeps a transition (a record of
-// unfinished work) for each restarted validator that has not signed yet.
+// since the earlier attempt, or a restart of that attempt has failed. The status keeps a transition for each restarted
+// validator that has not signed yet.
 func checkEarlierAttempt(session *step.Session, snapshot *census.Census, earlier *plan.RollingRestart) error {
 	if earlier == nil || earlier.RunUID != session.Common.RunUID {
 		return nil

@@ -30,8 +30,7 @@ import (
 
 // This file polls the pods and the chain until a running upgrade has something to do. First the chain nodes halt at the
 // upgrade's height, then their pods are replaced, and finally each node is verified: it signs, or has synced, with the
-// new binary. Until a node is verified, the ValidatorNetwork's status has a transition (a record of unfinished work)
-// for the node.
+// new binary. Until a node is verified, the ValidatorNetwork's status has a transition for the node.
 
 // nextAction is what an upgradeRun does next.
 type nextAction struct {

@@ -170,7 +170,7 @@ func recheckFeasible(ctx context.Context, session *step.Session, upgrading plan.
 	switch {
 	case err != nil:
 		return err
-	case reason == ReasonHaltHeightRefused:
+	case reason == v1alpha1.ReasonHaltHeightRefused:
 		return checkErr
 	case checkErr != nil:
 		session.Log.Warn("the upgrade would fail at its height", "error", checkErr)

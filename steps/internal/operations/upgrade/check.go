@@ -30,8 +30,8 @@ import (
 // takes the lock first.
 const reconcileLeadTime = 6 * time.Minute
 
-// Check reports whether an upgrade needs a run, and maintains the condition UpgradeUnprepared. snapshot is the observed
-// state of the pods and the chain. It is nil if the chain could not be observed.
+// Check reports whether an upgrade needs a run, and maintains the condition UpgradeUnprepared. snapshot is nil if the
+// chain could not be observed.
 func Check(ctx context.Context, session *step.Session, snapshot *census.Census) (result drift.Upgrades, err error) {
 	planSource, ok := haltheight.PlanSource(session)
 	if !ok {
@@ -107,9 +107,9 @@ func checkDue(
 			return "", remedy.None, err
 		}
 		declaredForCosmovisor := reason == v1alpha1.ReasonCosmovisor && network.UpgradeEntry(session.Network, planned.Name) != nil
-		prepared = reason == "" || reason == ReasonCosmovisorUnconfirmed || declaredForCosmovisor
+		prepared = reason == "" || reason == v1alpha1.ReasonCosmovisorUnconfirmed || declaredForCosmovisor
 		// Once the chain has halted, a failed check must not keep the upgrade from starting.
-		refusedButHeightReached := reason == ReasonPreflightFailed && timeLeft == 0
+		refusedButHeightReached := reason == v1alpha1.ReasonPreflightFailed && timeLeft == 0
 		result.IsDue = timeLeft <= reconcileLeadTime && (prepared || refusedButHeightReached)
 	}
 	if snapshot == nil {
@@ -133,7 +133,7 @@ func checkDue(
 		if reason == v1alpha1.ReasonCosmovisor { // the reminder must not hide the refusal
 			reason, message = "", remedy.None
 		}
-		return cmp.Or(reason, ReasonHaltHeightRefused), cmp.Or(message, result.HaltRefusal), nil
+		return cmp.Or(reason, v1alpha1.ReasonHaltHeightRefused), cmp.Or(message, result.HaltRefusal), nil
 	}
 	return reason, message, nil
 }
@@ -147,7 +147,7 @@ func checkMissedHaltHeight(vnet *v1alpha1.ValidatorNetwork, snapshot *census.Cen
 	if missed == nil {
 		return "", remedy.None
 	}
-	return ReasonHaltHeightRefused, remedy.New("the chain has continued without %s; %s, or set a later height: %s",
+	return v1alpha1.ReasonHaltHeightRefused, remedy.New("the chain has continued without %s; %s, or set a later height: %s",
 		Describe(missed.Name, missed.HaltHeight), remedy.RemoveUpgrade.WithText("remove its entry from spec.upgrades"),
 		edit.Network(vnet))
 }
@@ -166,13 +166,13 @@ func checkPlanned(
 	}
 	description := Describe(planned.Name, planned.Height)
 	if i := slices.IndexFunc(session.DesiredNodes(), session.Layout.LacksPodTemplate); i >= 0 {
-		return ReasonNothingToDeploy, remedy.Text("the chain plans " + description + ", but Rollcall cannot upgrade " +
+		return v1alpha1.ReasonNothingToDeploy, remedy.Text("the chain plans " + description + ", but Rollcall cannot upgrade " +
 			session.Layout.DisplayName(session.DesiredNodes()[i]) + possibleCosmovisorNote(session, states) +
 			"; deploy the upgrade with the tool that manages the pods"), nil
 	}
 	entry := network.UpgradeEntry(session.Network, planned.Name)
 	if entry == nil {
-		return ReasonNoUpgradeEntry, remedy.New("the chain plans %s, but spec.upgrades has no entry for it%s; run: %s",
+		return v1alpha1.ReasonNoEntry, remedy.New("the chain plans %s, but spec.upgrades has no entry for it%s; run: %s",
 			description, possibleCosmovisorNote(session, states), remedy.UpgradeTo("IMAGE")), nil
 	}
 	upgrading := &plan.Upgrade{Upgrade: planned, RequestedImage: entry.Image}
@@ -181,7 +181,7 @@ func checkPlanned(
 	if upgradePlan, err := plan.MakeUpgrade(&census.Census{NodeStates: states}, scope, planned, alreadyStarted, entry.Image); err == nil {
 		upgrading = upgradePlan.RollingRestart.Upgrade
 	} else if !states.HasUnobservedChange() {
-		return ReasonNothingToDeploy, remedy.New("%s: %s", description, step.ErrorAdvice(err)), nil
+		return v1alpha1.ReasonNothingToDeploy, remedy.New("%s: %s", description, step.ErrorAdvice(err)), nil
 	}
 	var checkErr error
 	if timeLeft > 0 {

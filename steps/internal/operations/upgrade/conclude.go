@@ -21,9 +21,8 @@ import (
 )
 
 // This file ends an upgrade, with success or with advice for the user. For each replaced pod, the ValidatorNetwork's
-// status has a transition (a record of unfinished work) until the node is verified: it signs, or has synced, with the
-// new binary. A transition that cannot continue without a user is marked as stalled. Reconcile is the periodic repair
-// run.
+// status has a transition until the node is verified: it signs, or has synced, with the new binary. A transition that
+// cannot continue without a user is marked as stalled. Reconcile is the periodic repair run.
 
 // finish marks the upgrade as applied, and removes the transitions of the verified nodes. It fails if a required node
 // (see isRequired) is unverified. last is the result of the final poll.

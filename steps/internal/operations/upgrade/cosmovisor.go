@@ -26,7 +26,7 @@ func checkCosmovisorWithoutEntry(session *step.Session, states *workload.NodeSta
 	case network.UpgradeEntry(session.Network, planned.Name) != nil || !states.AllRunCosmovisor(session.DesiredValidators.Union(plan.RunningFollowers(states))):
 		return "", remedy.None
 	case slices.ContainsFunc(session.DesiredNodes(), func(o int) bool { return states.ByOrdinal[o].IsOutdated }):
-		return ReasonNoUpgradeEntry, remedy.New("%s, and Cosmovisor may lack its binary, because a pod template is pending; run: %s",
+		return v1alpha1.ReasonNoEntry, remedy.New("%s, and Cosmovisor may lack its binary, because a pod template is pending; run: %s",
 			message, remedy.Roll())
 	case slices.ContainsFunc(session.DesiredNodes(), session.Layout.LacksPodTemplate):
 		return v1alpha1.ReasonCosmovisor, remedy.New("%s; %s", message, plan.CosmovisorAdvice)
@@ -38,7 +38,7 @@ func checkCosmovisorWithoutEntry(session *step.Session, states *workload.NodeSta
 // checks. The user is still reminded, because an entry with an image does not show that Cosmovisor has the new binary.
 func cosmovisorReminder(session *step.Session, states *workload.NodeStates, planned *plan.Upgrade) (reason string, message remedy.Advice) {
 	if planned.SwitchesInPlace && states.IsCosmovisorUncertain(session.DesiredValidators) {
-		return ReasonCosmovisorUnconfirmed, remedy.Text("the chain plans " + Describe(planned.Name, planned.Height) + "; " +
+		return v1alpha1.ReasonCosmovisorUnconfirmed, remedy.Text("the chain plans " + Describe(planned.Name, planned.Height) + "; " +
 			plan.UnconfirmedCosmovisorWarning)
 	}
 	if !slices.ContainsFunc(session.DesiredNodes(), func(o int) bool { return states.ByOrdinal[o].RunsCosmovisor }) {
@@ -60,5 +60,5 @@ func possibleCosmovisorNote(session *step.Session, states *workload.NodeStates) 
 // hasCosmovisorReminder reports whether the condition currently holds a reminder about Cosmovisor.
 func hasCosmovisorReminder(vnet *v1alpha1.ValidatorNetwork) bool {
 	condition := meta.FindStatusCondition(vnet.Status.Conditions, v1alpha1.ConditionUpgradeUnprepared)
-	return condition != nil && (condition.Reason == v1alpha1.ReasonCosmovisor || condition.Reason == ReasonCosmovisorUnconfirmed)
+	return condition != nil && (condition.Reason == v1alpha1.ReasonCosmovisor || condition.Reason == v1alpha1.ReasonCosmovisorUnconfirmed)
 }

@@ -22,9 +22,9 @@ func TestAPlannedUpgradeUnderCosmovisor(t *testing.T) {
 		cosmovisor, entry, noImage bool
 		reason, message            string
 	}{
-		"only DAEMON_NAME":                {reason: ReasonNoUpgradeEntry, message: "set spec.workload.cosmovisor to true"},
+		"only DAEMON_NAME":                {reason: v1alpha1.ReasonNoEntry, message: "set spec.workload.cosmovisor to true"},
 		"only DAEMON_NAME, with an entry": {entry: true},
-		"only DAEMON_NAME, and no image":  {entry: true, noImage: true, reason: ReasonCosmovisorUnconfirmed, message: plan.UnconfirmedCosmovisorWarning},
+		"only DAEMON_NAME, and no image":  {entry: true, noImage: true, reason: v1alpha1.ReasonCosmovisorUnconfirmed, message: plan.UnconfirmedCosmovisorWarning},
 		"no entry":                        {cosmovisor: true, reason: v1alpha1.ReasonCosmovisor, message: plan.CosmovisorAdvice},
 		"an image keeps the reminder":     {cosmovisor: true, entry: true, reason: v1alpha1.ReasonCosmovisor, message: "an image alone may not install it"},
 	} {

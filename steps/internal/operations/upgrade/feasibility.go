@@ -26,21 +26,6 @@ import (
 // This file checks, before the chain halts, whether an upgrade would succeed at its height. A problem is reported in
 // the ValidatorNetwork's condition UpgradeUnprepared, so that a user can fix it in time.
 
-// The reasons of the condition UpgradeUnprepared.
-const (
-	// ReasonNoUpgradeEntry means that the chain plans an upgrade that spec.upgrades does not list.
-	ReasonNoUpgradeEntry = "NoEntry"
-	// ReasonNothingToDeploy means that Rollcall has no new binary to deploy, or cannot change a node's pod template.
-	ReasonNothingToDeploy = "NothingToDeploy"
-	// ReasonPreflightFailed means that a check of the pods' restarts has failed.
-	ReasonPreflightFailed = "PreflightFailed"
-	// ReasonHaltHeightRefused means that a halt height in spec.upgrades cannot be used, or has been missed.
-	ReasonHaltHeightRefused = "HaltHeightRefused"
-	// ReasonCosmovisorUnconfirmed means that the pods may or may not run Cosmovisor. It raises the alert, but does not
-	// stop the periodic reconciliation from starting the upgrade.
-	ReasonCosmovisorUnconfirmed = v1alpha1.ReasonCosmovisorUnconfirmed
-)
-
 // CheckFeasible returns an error if an upgrade that has not started would fail at its height. Once the chain has
 // halted, the error no longer prevents the upgrade, because refusing the upgrade would only keep the chain halted.
 //
@@ -115,9 +100,9 @@ func checkProbesAllowMigration(ctx context.Context, session *step.Session, state
 func UnpreparedReason(name string, height int64, checkErr error) (reason string, message remedy.Advice, err error) {
 	switch {
 	case errors.As(checkErr, new(haltheight.RejectedError)):
-		reason = ReasonHaltHeightRefused
+		reason = v1alpha1.ReasonHaltHeightRefused
 	case fault.HasCode(checkErr, fault.Config), fault.HasCode(checkErr, fault.Refused):
-		reason = ReasonPreflightFailed
+		reason = v1alpha1.ReasonPreflightFailed
 	default:
 		return "", remedy.None, checkErr
 	}

@@ -18,8 +18,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// This file determines which nodes an upgrade covers, and what a started upgrade has left to do. A transition is the
-// record of a node's unfinished upgrade in the ValidatorNetwork's status; it is "stalled" if it needs a user.
+// This file determines which nodes an upgrade covers, and what a started upgrade has left to do.
 
 // NodesToUpgrade returns the nodes whose workloads an upgrade changes: all nodes that exist, with or without a stake.
 // Two kinds of nodes are optional, and are left out if Rollcall lacks permission to delete their pods:
