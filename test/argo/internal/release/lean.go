@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// leanLine names the demo's build. It has the module versions of Kubernetes and Rollcall, whose
+// leanLine names the demo's build. It has the module versions of Rollcall, whose
 // packages are compiled already, and lacks what no workflow here uses: artifact stores, the
 // look-up of commands in a registry, and the server.
 const leanLine = "lean"
