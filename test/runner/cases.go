@@ -113,6 +113,7 @@ func cases() []testCase {
 
 		// Searches report findings, and gate nothing.
 		{name: "sim-search", tier: search, script: "test/sim/run.sh search"},
+		{name: "sim-delays", tier: search, script: "FIRST=$SAMPLE test/sim/run.sh delays"},
 		{name: "fuzz", tier: search, script: "test/fuzz.sh ${FUZZTIME:-20s}"},
 		scenarios("soak", search, "LEVEL=search SEED=$SAMPLE", "^soak$"),
 		scenarios("soak-nodes", search, "LEVEL=search SEED=$SAMPLE", "^soak-nodes$"),

@@ -4,12 +4,14 @@
 #   run.sh            ci with all pairs of operations
 #   run.sh ci         the scenarios, 200 histories whose seed chooses the network, 40 of each family, and a sample of the pairs
 #   run.sh search     new seeds for MINUTES (default 20); it reports violations, and does not fail for them
+#   run.sh delays     each stored history with SEEDS (default 5) other seeds, for other delays; it reports as search does
 #   run.sh sample     every 15th scenario and seed of ci
 #   run.sh controls   disables each safety guard in turn; the simulator must notice (GUARDS=a,b: only these)
 #   run.sh bench      the time of the default suites against their target
 #
 #   SEED=N run.sh     the trace of one history: a seed, a pair or a scenario. A failing history is
 #                     shrunk first, unless SHRINK=false. GUARD=NAME disables that guard.
+#   SEED=NAME@N       the same for a stored history with the delays of seed N
 #   STORE=NAME        with SEED: stores that history in testdata/histories
 #   ONLY=REGEXP       only the scenarios with such a name, which include the stored histories
 #   RECORD=1          rewrites the expected outcomes of the stored histories
@@ -70,7 +72,7 @@ sharded() {
 # Every test that no mode selects by name, so that a new test runs without an entry here.
 check_simulator() {
 	../gotest.sh test/sim -vet=off ./...
-	simulate -test.skip='^Test(Scenarios|RandomHistories|Families|Pairs|Controls|Search|Statistics)$' "$@"
+	simulate -test.skip='^Test(Scenarios|RandomHistories|Families|Pairs|Controls|Search|OtherDelays|Statistics)$' "$@"
 }
 
 # With -complete, it fails if a kind of command, edit, fault or interruption has never occurred, or if too many histories are excused.
@@ -162,6 +164,9 @@ search)
 	sharded Search -first="$first" -search="${MINUTES:-20}m"
 	statistics | sed -n '/^SHARE/,/pause:/p'
 	;;
+delays)
+	sharded OtherDelays -first="${FIRST:-$(date +%s)}" -seeds="${SEEDS:-5}"
+	;;
 controls)
 	sharded Controls -guards="${GUARDS:-}" -seeds="${SEEDS:-1000}"
 	;;
@@ -171,7 +176,7 @@ bench)
 	simulate -test.run='^TestBench$' -took="$SECONDS"
 	;;
 *)
-	echo "error: unknown mode $mode; use ci, sample, search, single, controls, bench, or no argument" >&2
+	echo "error: unknown mode $mode; use ci, sample, search, delays, single, controls, bench, or no argument" >&2
 	exit 2
 	;;
 esac

@@ -47,19 +47,43 @@ func TestSearch(t *testing.T) {
 	first, stride := *firstSeed+uint64(*shard), uint64(*shards)
 	seed := first
 	for ; time.Now().Before(deadline); seed += stride {
-		name := searchedName(seed)
-		// The subtest names the history if Rollcall panics.
-		t.Run(name, func(t *testing.T) {
-			r := judge(t, named(t, name))
-			s.played++
-			s.statistics.Add(r.Statistics)
-			s.storeResult(name, r)
-			if r.Violation != nil {
-				s.violations++
-				fmt.Printf("finding: %s\nreplay:  make test-sim SEED=%s\n", r.Violation, name)
-			}
-		})
+		s.search(searchedName(seed))
 	}
 	fmt.Printf("seeds %d to %d, in steps of %d: %d histories, %d findings\n", first, seed-stride, stride, s.played, s.violations)
 	s.storeStatistics()
+}
+
+// TestOtherDelays plays each stored history with -seeds other seeds, which change its delays and failed requests.
+// The history may then miss its point, but must still keep the invariants.
+func TestOtherDelays(t *testing.T) {
+	s, n := suite{t: t, statistics: Statistics{}}, 0
+	for _, name := range slices.Sorted(maps.Keys(stored)) {
+		for seed := range *seeds {
+			if n++; n%*shards == *shard {
+				s.search(fmt.Sprint(name, otherSeedMark, *firstSeed+seed))
+			}
+		}
+	}
+	fmt.Printf("stored histories with other delays: %d histories, %d findings\n", s.played, s.violations)
+}
+
+// search plays a history, and prints a violation as a finding.
+func (s *suite) search(name string) {
+	// The subtest names the history if Rollcall panics.
+	s.t.Run(name, func(t *testing.T) {
+		r := judge(t, named(t, name))
+		s.played++
+		s.statistics.Add(r.Statistics)
+		s.storeResult(name, r)
+		if r.Violation != nil {
+			s.violations++
+			fmt.Printf("finding: %s\nreplay:  make test-sim SEED=%s\n", r.Violation, name)
+		}
+	})
+}
+
+func TestAnotherSeedChangesOnlyTheDelaysOfAStoredHistory(t *testing.T) {
+	usual, other := named(t, "lagging-relay"), named(t, "lagging-relay"+otherSeedMark+"7")
+	require.Equal(t, history.History{Seed: 7, Setup: usual.Setup, Actions: usual.Actions}, other)
+	require.NotEqual(t, judge(t, usual).Trace, judge(t, other).Trace)
 }

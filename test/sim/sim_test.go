@@ -235,9 +235,19 @@ func TestSameSeedGivesSameTrace(t *testing.T) {
 	}
 }
 
+// otherSeedMark separates the name of a history from a seed that replaces its own.
+const otherSeedMark = "@"
+
 // named returns the history of a seed, a pair, a single fault or a scenario.
 func named(t *testing.T, name string) history.History {
 	t.Helper()
+	if original, number, ok := strings.Cut(name, otherSeedMark); ok {
+		seed, err := strconv.ParseUint(number, 10, 64)
+		require.NoError(t, err, "a number must follow the "+otherSeedMark)
+		h := named(t, original)
+		h.Seed = seed
+		return h
+	}
 	var p pair
 	if _, err := fmt.Sscanf(name, pairName, &p.shape, &p.first, &p.effect, &p.second); err == nil {
 		return p.history()
