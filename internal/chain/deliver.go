@@ -20,8 +20,8 @@ const (
 	// indexLagBlocks is how many blocks past InFlightTx.Until the search for a transaction continues,
 	// because a node indexes a block after it commits the block.
 	indexLagBlocks = 2
-	// safetyCheckLifetime is how long the checks that the caller made before Deliver stay valid. If an outage delays
-	// the first broadcast for longer, the checks are repeated.
+	// safetyCheckLifetime is how long the caller's checks stay valid. If an outage delays
+	// a broadcast for longer, the checks are repeated.
 	safetyCheckLifetime = 15 * time.Second
 )
 
@@ -52,7 +52,7 @@ type TxResult struct {
 // once. Before every broadcast, Origin.CheckLock verifies that the caller still holds its lock. The error's message
 // states whether the transaction may still be included.
 func Deliver(ctx context.Context, nodes Nodes, delivery Delivery, origin Origin) (Receipt, error) {
-	tx := pendingTx{Delivery: delivery, origin: origin, requestedAt: time.Now()}
+	tx := pendingTx{Delivery: delivery, origin: origin, checkedAt: time.Now()}
 	if origin.RecordTx != nil {
 		if err := origin.RecordTx(ctx, delivery.InFlightTx); err != nil {
 			return Receipt{}, fmt.Errorf("record transaction %s, which was not sent: %w", delivery.Hash, err)
@@ -81,7 +81,7 @@ func Deliver(ctx context.Context, nodes Nodes, delivery Delivery, origin Origin)
 type pendingTx struct {
 	Delivery
 	origin              Origin
-	requestedAt         time.Time // when Deliver was called
+	checkedAt           time.Time // when the caller's safety checks have last passed
 	result              *TxResult // set when the wait is over
 	attempted           bool      // Broadcast was called at least once
 	found               bool      // Find has returned a result, so the transaction is no longer pending
@@ -91,8 +91,7 @@ type pendingTx struct {
 }
 
 // poll searches for the transaction, and broadcasts it if a broadcast is due. recheck repeats the caller's safety
-// checks, and can be nil. It must succeed before a rebroadcast, and before a first broadcast that is later than
-// safetyCheckLifetime.
+// checks, and can be nil. It must succeed before a rebroadcast, and whenever the last checks have expired.
 func (tx *pendingTx) poll(ctx context.Context, wait *waiter, recheck func(context.Context) error) error {
 	if wait.queryWhetherIdle(ctx) {
 		// The chain is waiting for a transaction, so its mempools are empty. If a node had accepted this transaction,
@@ -111,8 +110,7 @@ func (tx *pendingTx) poll(ctx context.Context, wait *waiter, recheck func(contex
 		if err != nil || tx.result != nil || !broadcastDue {
 			return err
 		}
-		delayed := !tx.attempted && time.Since(tx.requestedAt) > safetyCheckLifetime
-		needsRecheck = (tx.nextBroadcastHeight > 0 || delayed) && recheck != nil
+		needsRecheck = (tx.nextBroadcastHeight > 0 || tx.checksHaveExpired()) && recheck != nil
 		if needsRecheck {
 			return nil
 		}
@@ -122,6 +120,7 @@ func (tx *pendingTx) poll(ctx context.Context, wait *waiter, recheck func(contex
 	case needsRecheck:
 		recheckErr := recheck(ctx)
 		if recheckErr == nil {
+			tx.checkedAt = time.Now()
 			return tx.poll(ctx, wait, nil)
 		}
 		tx.lastErr = fmt.Errorf("it was not sent again: %w", recheckErr)
@@ -139,6 +138,10 @@ func (tx *pendingTx) poll(ctx context.Context, wait *waiter, recheck func(contex
 	return err
 }
 
+func (tx *pendingTx) checksHaveExpired() bool {
+	return tx.origin.RecheckSafety != nil && time.Since(tx.checkedAt) > safetyCheckLifetime
+}
+
 // broadcast sends the transaction to a node. If the caller has lost its lock, it ends the delivery instead.
 func (tx *pendingTx) broadcast(ctx context.Context, endpoint Endpoint, height int64) error {
 	if tx.origin.CheckLock != nil {
@@ -146,6 +149,9 @@ func (tx *pendingTx) broadcast(ctx context.Context, endpoint Endpoint, height in
 			tx.result = &TxResult{Err: tx.wrapError(err)}
 			return nil
 		}
+	}
+	if tx.checksHaveExpired() { // CheckLock waits through an outage of the API server; the next poll repeats the checks
+		return nil
 	}
 	tx.attempted = true
 	mayHaveSent, err := tx.Broadcast(endpoint)

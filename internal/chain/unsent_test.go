@@ -79,6 +79,36 @@ func TestARepeatedBroadcastWaitsForItsRecheck(t *testing.T) {
 	}
 }
 
+func TestASlowCheckOfTheLockRepeatsTheSafetyChecks(t *testing.T) {
+	t.Parallel()
+	for _, isStillSafe := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			sent, outageEnds := false, time.Now().Add(20*time.Second)
+			_, err := chain.Deliver(t.Context(), &ledger{began: time.Now()}, chain.Delivery{
+				InFlightTx: chain.InFlightTx{Hash: "AB", Until: 40, Expires: true},
+				Broadcast: func(chain.Endpoint) (bool, error) {
+					sent = true
+					return true, nil
+				},
+				Find: func(chain.Endpoint, int64) (*chain.TxResult, error) { return nil, nil },
+			}, chain.Origin{
+				CheckLock: func(context.Context) error {
+					time.Sleep(time.Until(outageEnds))
+					return nil
+				},
+				RecheckSafety: func(context.Context) error {
+					if isStillSafe {
+						return nil
+					}
+					return fault.New(fault.Refused, "no margin")
+				},
+			})
+			require.Error(t, err, "no block includes the transaction")
+			require.Equal(t, isStillSafe, sent)
+		})
+	}
+}
+
 func TestADelayedFirstBroadcastWaitsForItsRecheck(t *testing.T) {
 	t.Parallel()
 	for delay, wantSent := range map[time.Duration]bool{time.Second: true, 20 * time.Second: false} {
