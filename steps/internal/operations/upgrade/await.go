@@ -262,7 +262,8 @@ func (w *actionWaiter) syncWithChainPlan(ctx context.Context, observed *Observat
 	if lagging || noResponse || guardswitch.DisabledByTest("upgrade-evidence") {
 		return false, nil // a missing or lagging node is no evidence that the plan has changed
 	}
-	w.highestBlock = max(w.highestBlock, observed.Head)
+	previousHead := w.highestBlock
+	w.highestBlock = max(w.highestBlock, observed.knownHeight())
 	isSamePlan := matchesName(observed.Planned, upgrade) && (upgrade.Name != "" || observed.Planned.Height == upgrade.Height)
 	if observed.Planned.Height > 0 && isSamePlan {
 		w.record.Name, w.record.Height, w.next.heightMoved = observed.Planned.Name, observed.Planned.Height, observed.Planned.Height != upgrade.Height
@@ -281,6 +282,9 @@ func (w *actionWaiter) syncWithChainPlan(ctx context.Context, observed *Observat
 	if err != nil || appliedHeight > 0 {
 		w.record.Height = cmp.Or(appliedHeight, upgrade.Height)
 		return appliedHeight > 0, err
+	}
+	if !observed.showsCancellation(previousHead) {
+		return false, nil
 	}
 	return false, HandleCancellation(ctx, w.session, upgrade.Name, observed.Planned)
 }

@@ -86,10 +86,10 @@ func (u *Upcoming) refreshHeight(ctx context.Context, session *step.Session) err
 		if err != nil {
 			return err
 		}
-		if appliedHeight == 0 {
+		if appliedHeight == 0 && observed.showsCancellation(u.Head) {
 			return HandleCancellation(ctx, session, u.Name, observed.Planned)
 		}
-		u.Height = appliedHeight
+		u.Height = cmp.Or(appliedHeight, u.Height)
 	}
 	u.setHead(ctx, session, observed)
 	return nil

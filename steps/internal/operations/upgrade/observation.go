@@ -65,6 +65,16 @@ func Observe(ctx context.Context, session *step.Session) (*Observation, error) {
 	return observed, observed.consultExternalNodes(ctx)
 }
 
+// knownHeight returns a height that the chain has reached. Without a Head, the plan is from the log of a node that has
+// halted for it, and so has executed the block before it.
+func (obs *Observation) knownHeight() int64 { return cmp.Or(obs.Head, max(0, obs.Planned.Height-1)) }
+
+// showsCancellation reports whether an observation without the expected plan proves that the chain has dropped that plan.
+// A cancellation comes in a new block, whereas a node that stays at previousHead may have been cut off since before the plan.
+func (obs *Observation) showsCancellation(previousHead int64) bool {
+	return obs.Planned.Height > 0 || previousHead > 0 && obs.Head > previousHead
+}
+
 // consultExternalNodes takes Head and Planned from the most advanced external node that answers the query for the plan,
 // if that node is far ahead of the network's nodes.
 func (obs *Observation) consultExternalNodes(ctx context.Context) error {
