@@ -280,9 +280,14 @@ func (r *recovery) writeTemplates(ctx context.Context, batch roster.Ordinals) er
 		return nodeStates.ByOrdinal[ordinal].ExpectsPod || roster.IsFollower(ordinal)
 	}))
 	// Remove every halt height except that of the next upgrade. Any other halt height belongs to an upgrade that was
-	// cancelled too late for a rolling restart.
+	// cancelled too late for a rolling restart. Also remove a halt height that only some nodes have, because no time may be
+	// left to set it on the others. Reconcile sets it again if there is.
 	deployment.HaltHeightsToRemove = slices.DeleteFunc(r.RolloutPlanner(nodeStates).HaltHeights(), func(height int64) bool {
-		return height == plan.NextHaltHeight(r.session.Network, record.Height)
+		lacksHeight := func(ordinal int) bool {
+			node := nodeStates.ByOrdinal[ordinal]
+			return node.HaltHeight != height || node.Pod != nil && workload.HaltHeight(workload.NodeContainer(node.Pod)) != height
+		}
+		return height == plan.NextHaltHeight(r.session.Network, record.Height) && !slices.ContainsFunc(roster.WithoutFollowers(batch), lacksHeight)
 	})
 	plans := r.RolloutPlanner(nodeStates).UpdatesToDeploy(deployment)
 	if err := r.ApplyWorkloadChanges(ctx, plans); err != nil {
