@@ -93,7 +93,7 @@ func (r *Runner) Reconnect(
 		currentSnapshot = r.LastCensus
 	}
 	peers := r.session.QueryMesh(ctx, currentSnapshot, slices.Sorted(maps.Keys(pods)))
-	groups := slices.DeleteFunc(r.findCutOffGroups(nodeStates, peers, halted), func(group roster.Ordinals) bool {
+	groups := slices.DeleteFunc(r.findCutOffGroups(nodeStates, peers, restarted, halted), func(group roster.Ordinals) bool {
 		return !halted && slices.ContainsFunc(group, r.isSigning)
 	})
 	if r.isSoleSentryRestarting(peers, restarted) {
@@ -221,11 +221,11 @@ func (s *redialState) recordCutOff(nodeStates *workload.NodeStates, peers mesh.M
 
 // findCutOffGroups returns the groups of nodes that are cut off. On a halted chain it returns none while too
 // few nodes respond for a quorum, because no connection would then help.
-func (r *Runner) findCutOffGroups(nodeStates *workload.NodeStates, peers mesh.Mesh, halted bool) []roster.Ordinals {
-	// At an upgrade, a node with the previous binary keeps its connections, but neither votes nor relays votes.
+func (r *Runner) findCutOffGroups(nodeStates *workload.NodeStates, peers mesh.Mesh, restarted roster.Ordinals, halted bool) []roster.Ordinals {
+	// A node that an upgrade or a recovery has not restarted keeps its connections, but neither votes nor relays votes.
 	nodes := roster.Ordinals(slices.Sorted(maps.Keys(peers)))
 	outdated := slices.DeleteFunc(slices.Clone(nodes), func(o int) bool {
-		return !halted || rollout.UpgradeThatOutdatesPod(r.session.Network, nodeStates.ByOrdinal[o]) == nil
+		return !halted || !r.hasMissedRecovery(nodeStates, restarted, o) && rollout.UpgradeThatOutdatesPod(r.session.Network, nodeStates.ByOrdinal[o]) == nil
 	})
 	power, reachable := map[int]int64{}, quorum.Power{}
 	for _, member := range r.session.Network.Status.Roster {
@@ -252,6 +252,15 @@ func (r *Runner) findCutOffGroups(nodeStates *workload.NodeStates, peers mesh.Me
 		return nil
 	}
 	return plan.IsolatedGroups(r.session.Layout, peers, power, reachable.Total, outdated...)
+}
+
+// hasMissedRecovery reports whether a recovery has given the restarted nodes a fixed image, which a node lacks.
+func (r *Runner) hasMissedRecovery(nodeStates *workload.NodeStates, restarted roster.Ordinals, ordinal int) bool {
+	image := workload.NodeContainer(nodeStates.ByOrdinal[ordinal].Pod).Image
+	return !restarted.Has(ordinal) && slices.ContainsFunc(restarted, func(o int) bool {
+		record := r.PendingTransition(o)
+		return record != nil && record.Kind == v1alpha1.TransitionRecover && record.Image != "" && record.Image != image
+	})
 }
 
 // chooseRedial returns the node to restart next, and its group. If no node can be restarted, the group is nil, and
