@@ -25,6 +25,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
 )
 
 // Config holds the step's settings, which are read from environment variables.
@@ -39,6 +41,9 @@ func save(ctx context.Context, s *step.Session, _ Config) (step.Result, error) {
 		return step.Result{}, err
 	}
 	if err := cmp.Or(checkNoSurplus(s, observed), checkNoShortfall(s, observed), checkNoManualChange(s, observed)); err != nil {
+		return step.Result{}, err
+	}
+	if err := removeObsoletePin(ctx, s, observed); err != nil {
 		return step.Result{}, err
 	}
 	var msg string
@@ -73,6 +78,18 @@ func save(ctx context.Context, s *step.Session, _ Config) (step.Result, error) {
 	}
 	s.RecordEvent(ctx, network.EventNormal, v1alpha1.EventSucceeded, msg)
 	return step.Result{Message: msg}, nil
+}
+
+// removeObsoletePin ends an OnDelete strategy that a restart had to leave, because its last pod was not ready yet. Under
+// that strategy, a lost pod would get the next edit of the pod template without a trial.
+func removeObsoletePin(ctx context.Context, s *step.Session, observed *census.Census) error {
+	for _, node := range observed.NodeStates.ByOrdinal {
+		if node.CanUnpin {
+			_, err := gate.New(s, readiness.Timeouts{}).PauseRollouts(ctx)
+			return err
+		}
+	}
+	return nil
 }
 
 // checkNoSurplus returns an error if a user's scale-up leaves more validators staked than requested. A scale-up that
