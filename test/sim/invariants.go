@@ -230,7 +230,11 @@ func (w *world) unrolled(j *job, began time.Time) string {
 		if w.Each && !w.isFollower(v.index) && w.chain.Validator(v.operator).Power == 0 {
 			continue // without a stake, and its revision affects no other pod
 		}
-		if set := v.cluster.StatefulSet(w.setName(v.index)); set != nil && p.Labels[appsv1.ControllerRevisionHashLabelKey] != set.Status.UpdateRevision && !w.spared(v) && !w.faultSince(v, began) {
+		set := v.cluster.StatefulSet(w.setName(v.index))
+		if !w.Each && !w.isFollower(v.index) && set != nil && v.index >= int(*set.Spec.Replicas) {
+			continue // the user has scaled it away, and OrderedReady delays its deletion
+		}
+		if set != nil && p.Labels[appsv1.ControllerRevisionHashLabelKey] != set.Status.UpdateRevision && !w.spared(v) && !w.faultSince(v, began) {
 			return "pod " + p.Name + " lacks the template"
 		}
 		if slices.Contains(j.restarted, v) && w.mustSign(v) && v.container.fellBack {

@@ -103,7 +103,7 @@ func (w *world) needsRepair() bool {
 func (w *world) requestRestart() {
 	records := w.chain.Validators()
 	if w.Violation != nil || w.state() != ready || w.Sole || w.Topology != "" || w.badSettings || w.hasMistake() || w.needsRepair() ||
-		w.chain.MaxMissed() < 4*int64(w.RestartSeconds) || w.SlowStop {
+		w.chain.MaxMissed() < 4*int64(max(w.RestartSeconds, w.StartSeconds)) || w.SlowStop {
 		return
 	}
 	for _, v := range w.validators {

@@ -71,7 +71,9 @@ func (c *Chain) core(relays func(*Node) bool) (core []*Node) {
 func (c *Chain) partition() {
 	blocks, votes := c.nodes, c.nodes
 	if c.Linked != nil {
-		blocks, votes = c.core(func(n *Node) bool { return n.Failure == "" || n.Disk.Stored == c.Height() }), c.Core(nil)
+		blocks = c.core(func(n *Node) bool { return n.Failure == "" || n.Disk.Stored == c.Height() })
+		// A node with the binary from before an upgrade fails before it reaches the height of the votes.
+		votes = c.core(func(n *Node) bool { return n.Failure == "" && n.Version >= c.Version(c.Height()) })
 	}
 	for _, n := range c.nodes {
 		n.cutOff, n.unheard = !slices.Contains(blocks, n), !slices.Contains(votes, n)
