@@ -174,7 +174,7 @@ var breakages = []breakage{
 		return func() { d.kubectl(t, "delete", "secret/validator-2-keys"); mend() }
 	}},
 	{"the service account is missing", `permissions +failed +ServiceAccount rollcall-demo/rollcall does not exist`, without("serviceaccount/rollcall")},
-	{"the service account lacks its role", `permissions +failed +ServiceAccount rollcall lacks permission to .*patch statefulsets`, without("rolebinding/rollcall")},
+	{"the service account lacks its role", `permissions +failed +ServiceAccount rollcall lacks permission to .*patch validatornetworks`, without("rolebinding/rollcall")},
 	{"a workflow template is missing", `workflow templates +failed +WorkflowTemplate scale-down: .*not found`, without("workflowtemplate/scale-down")},
 	{"images are mixed", `image +failed +versions are mixed: .*old`, patched("cronjob/verify",
 		m{"spec": m{"jobTemplate": m{"spec": m{"template": m{"spec": m{"containers": []any{m{"name": "run", "image": "local.test/rollcall:old"}}}}}}}},
