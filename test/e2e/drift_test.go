@@ -203,7 +203,7 @@ func driftKinds() []driftKind {
 		{name: "state deleted", from: 4, to: 4, kind: "StateLost", cause: func(t *testing.T, d *demo) func() {
 			n := d.resource(t)
 			d.kubectl(t, "delete", "vnet", networkName)
-			n.ObjectMeta = metav1.ObjectMeta{Name: n.Name}
+			n.ObjectMeta = metav1.ObjectMeta{Name: n.Name, Annotations: n.Annotations} // without them, reconcile pauses the rollouts
 			n.Status, n.Spec.Token = v1alpha1.ValidatorNetworkStatus{}, 0
 			o := object(t, n)
 			o.SetGroupVersionKind(v1alpha1.NetworkKind)
