@@ -72,6 +72,7 @@ func pluginViews(t *testing.T, d *demo) {
 
 // doctorFindings breaks one thing after another, and doctor must name each.
 func doctorFindings(t *testing.T, d *demo) {
+	d.at(t, 6)
 	d.scene(t, "the watcher serves the same board", func(t *testing.T) string { return watchersBoard(t, d) })
 	for _, b := range breakages {
 		d.scene(t, "doctor: "+b.name, func(t *testing.T) string {
