@@ -27,6 +27,10 @@ func (sender *Sender) checkRebroadcast(ctx context.Context, kind v1alpha1.TxKind
 	if !snapshot.IsFresh() {
 		snapshot, err = sender.takeSnapshot(ctx, kind)
 	}
+	// The check of a rotation reads the pods itself.
+	if err == nil && kind != v1alpha1.TxRotate && sender.lag.mustWait(snapshot) {
+		err = fault.New(fault.Transient, "the commits do not show yet whether %s signs", snapshot.DisplayName(sender.lag.ordinal))
+	}
 	sender.lastSnapshot <- snapshot
 	if err != nil || guardswitch.DisabledByTest("resend-margin") {
 		return err

@@ -29,6 +29,7 @@ type Sender struct {
 	// lastSnapshot holds the state of the pods and the chain that checkRebroadcast has read last, or nil. It also acts
 	// as a mutex: it is empty while a snapshot is taken.
 	lastSnapshot chan *census.Census
+	lag          commitLag // guarded by lastSnapshot
 
 	mu sync.Mutex
 	// openWrite is the write that still accepts transactions. newestWrite is the write that was started last. Both may
