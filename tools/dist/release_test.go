@@ -20,7 +20,10 @@ func TestReleaseNotesAreOneSectionOfTheChangelog(t *testing.T) {
 	t.Parallel()
 	notes, err := exec.CommandContext(t.Context(), "./notes.sh", "v1.0.0-rc.1").Output()
 	require.NoError(t, err)
-	require.Contains(t, string(notes), "guarded drains")
+	changelog, err := os.ReadFile("../../CHANGELOG.md")
+	require.NoError(t, err)
+	require.NotEmpty(t, strings.TrimSpace(string(notes)))
+	require.Contains(t, string(changelog), "## Unreleased\n"+string(notes)+"\n## ", "the whole section")
 	require.NotContains(t, string(notes), "Semantic versioning", "the introduction")
 	require.NotRegexp(t, `(?m)^## `, string(notes))
 

@@ -9,7 +9,7 @@ var irreversible = map[string][]string{
 	"internal/step/precondition": {everyFunction},
 
 	// A transaction: who gets one, when it is sent, and when it is sent again.
-	"internal/chain": {"pendingTx.poll", "pendingTx.broadcast"},
+	"internal/chain": {"pendingTx.poll", "pendingTx.checksHaveExpired", "pendingTx.broadcast"},
 	"internal/plan": {
 		"JoiningValidators", "LeavingValidators", "RemainingPowers", "EnteringOrLeavingValidators", "JoinTransaction", "CheckDelegationsProtected", "CheckResend",
 	},

@@ -2,7 +2,7 @@ package main
 
 // reasons explain the survivors in the functions of irreversible.go.
 var reasons = []reason{
-	{"internal/chain", "pendingTx.poll", "> becomes >=", `time.Since(tx.requestedAt) > safetyCheckLifetime`,
+	{"internal/chain", "pendingTx.checksHaveExpired", "> becomes >=", `time.Since(tx.checkedAt) > safetyCheckLifetime`,
 		"it differs only in the nanosecond of the limit, and then adds a check before the broadcast"},
 	{"internal/state/lock", "Lock.acquireWithToken", "is never true", `len(writeErrs) == 0`,
 		"the loop after it finds no error in an empty list, and the function then returns errContended as well"},
