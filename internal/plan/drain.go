@@ -131,7 +131,7 @@ func evictionRisk(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, late
 func ToleratesSurplusEvictions(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, surplus roster.Ordinals) bool {
 	var open []pdb.Budget
 	for cluster, pods := range observed.NodeStates.Layout.GroupByCluster(surplus) {
-		open = append(open, pdb.Budget{Cluster: cluster, Selector: labels.Everything(), MaxUnavailable: new(intstr.FromInt(len(pods)))})
+		open = append(open, pdb.Budget{Cluster: cluster, Selector: labels.Everything(), MaxUnavailable: new(intstr.FromInt32(int32(len(pods))))})
 	}
 	return evictionRisk(vnet, observed, observed.NodeStates, open...) == ""
 }

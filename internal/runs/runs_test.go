@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"k8s.io/apimachinery/pkg/api/validate/content"
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
@@ -23,7 +24,7 @@ func TestShortNamesStayApart(t *testing.T) {
 			s := runs.ShortenName(long+token, limit)
 			require.LessOrEqual(t, len(s), limit)
 			require.Empty(t, validation.IsDNS1123Subdomain(s), s)
-			require.Empty(t, validation.IsValidLabelValue(s), s)
+			require.Empty(t, content.IsLabelValue(s), s)
 			require.False(t, seen[fmt.Sprint(limit, s)], s)
 			seen[fmt.Sprint(limit, s)] = true
 		}

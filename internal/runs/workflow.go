@@ -17,8 +17,8 @@ import (
 	wfclient "github.com/argoproj/argo-workflows/v3/pkg/client/clientset/versioned/typed/workflow/v1alpha1"
 	"github.com/sethvargo/go-retry"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/validate/content"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/client-go/metadata"
 	"k8s.io/client-go/rest"
 	"k8s.io/utils/ptr"
@@ -159,7 +159,7 @@ func requirePrintable(parameters map[string]string) error {
 }
 
 func (r Request) newWorkflow(name string) *wfv1.Workflow {
-	labels := map[string]string{NetworkLabel: ShortenName(r.Network, validation.LabelValueMaxLength)}
+	labels := map[string]string{NetworkLabel: ShortenName(r.Network, content.LabelValueMaxLength)}
 	wf := &wfv1.Workflow{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: labels}}
 	if r.InstanceID != nil && *r.InstanceID != "" {
 		wf.Labels[instanceLabel] = *r.InstanceID

@@ -97,7 +97,7 @@ func parseQuantities(list string) map[string]resource.Quantity {
 // counted both pods, because the old pod still exists.
 func fitsAfterDeletion(old *corev1.Pod, requested, used, limited map[string]resource.Quantity) bool {
 	for name, limit := range limited {
-		total := used[name].DeepCopy()
+		total := used[name]
 		total.Add(requested[name])
 		total.Sub(quotaUsage(old, name))
 		if total.Cmp(limit) > 0 {

@@ -83,7 +83,7 @@ func (c *Coverage) desiredSpec(r role) *policyv1.PodDisruptionBudgetSpec {
 	if slices.ContainsFunc(pods, func(pod podInfo) bool {
 		return pod.owner.Kind != roster.StatefulSet && pod.owner.Kind != roster.Deployment
 	}) {
-		spec.MinAvailable, spec.MaxUnavailable = new(intstr.FromInt(len(pods)-1)), nil
+		spec.MinAvailable, spec.MaxUnavailable = new(intstr.FromInt32(int32(len(pods)-1))), nil
 	}
 	if r == followerRole { // a follower that is down relays nothing
 		spec.UnhealthyPodEvictionPolicy = new(policyv1.AlwaysAllow)
