@@ -59,7 +59,8 @@ func TestOtherDelays(t *testing.T) {
 	s, n := suite{t: t, statistics: Statistics{}}, 0
 	for _, name := range slices.Sorted(maps.Keys(stored)) {
 		for seed := range *seeds {
-			if n++; n%*shards == *shard {
+			n++
+			if n%*shards == *shard {
 				s.search(fmt.Sprint(name, otherSeedMark, *firstSeed+seed))
 			}
 		}
