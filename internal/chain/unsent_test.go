@@ -79,54 +79,45 @@ func TestARepeatedBroadcastWaitsForItsRecheck(t *testing.T) {
 	}
 }
 
-func TestASlowCheckOfTheLockRepeatsTheSafetyChecks(t *testing.T) {
-	t.Parallel()
-	for _, isStillSafe := range []bool{true, false} {
-		synctest.Test(t, func(t *testing.T) {
-			sent, outageEnds := false, time.Now().Add(20*time.Second)
-			_, err := chain.Deliver(t.Context(), &ledger{began: time.Now()}, chain.Delivery{
-				InFlightTx: chain.InFlightTx{Hash: "AB", Until: 40, Expires: true},
-				Broadcast: func(chain.Endpoint) (bool, error) {
-					sent = true
-					return true, nil
-				},
-				Find: func(chain.Endpoint, int64) (*chain.TxResult, error) { return nil, nil },
-			}, chain.Origin{
-				CheckLock: func(context.Context) error {
-					time.Sleep(time.Until(outageEnds))
-					return nil
-				},
-				RecheckSafety: func(context.Context) error {
-					if isStillSafe {
-						return nil
-					}
-					return fault.New(fault.Refused, "no margin")
-				},
-			})
-			require.Error(t, err, "no block includes the transaction")
-			require.Equal(t, isStillSafe, sent)
-		})
-	}
-}
-
 func TestADelayedFirstBroadcastWaitsForItsRecheck(t *testing.T) {
 	t.Parallel()
-	for delay, wantSent := range map[time.Duration]bool{time.Second: true, 20 * time.Second: false} {
-		synctest.Test(t, func(t *testing.T) {
-			sent := false
-			_, err := chain.Deliver(t.Context(), &ledger{began: time.Now()}, chain.Delivery{
-				InFlightTx: chain.InFlightTx{Hash: "AB", Until: 40, Expires: true},
-				Broadcast: func(chain.Endpoint) (bool, error) {
-					sent = true
-					return true, nil
-				},
-				Find: func(chain.Endpoint, int64) (*chain.TxResult, error) { return nil, nil },
-			}, chain.Origin{
-				OnSending:     func(string) { time.Sleep(delay) },
-				RecheckSafety: func(context.Context) error { return fault.New(fault.Refused, "no margin") },
+	const outage = 20 * time.Second
+	for name, c := range map[string]struct {
+		reportEnds, lockCheckEnds time.Duration
+		isStillSafe, wantSent     bool
+	}{
+		"a short delay needs no recheck":          {reportEnds: time.Second, wantSent: true},
+		"a slow report, and a lost margin":        {reportEnds: outage},
+		"a slow check of the lock, and a margin":  {lockCheckEnds: outage, isStillSafe: true, wantSent: true},
+		"a slow check of the lock, and no margin": {lockCheckEnds: outage},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				sent, began := false, time.Now()
+				_, err := chain.Deliver(t.Context(), &ledger{began: began}, chain.Delivery{
+					InFlightTx: chain.InFlightTx{Hash: "AB", Until: 40, Expires: true},
+					Broadcast: func(chain.Endpoint) (bool, error) {
+						sent = true
+						return true, nil
+					},
+					Find: func(chain.Endpoint, int64) (*chain.TxResult, error) { return nil, nil },
+				}, chain.Origin{
+					OnSending: func(string) { time.Sleep(time.Until(began.Add(c.reportEnds))) },
+					CheckLock: func(context.Context) error {
+						time.Sleep(time.Until(began.Add(c.lockCheckEnds)))
+						return nil
+					},
+					RecheckSafety: func(context.Context) error {
+						if c.isStillSafe {
+							return nil
+						}
+						return fault.New(fault.Refused, "no margin")
+					},
+				})
+				require.Error(t, err, "no block includes the transaction")
+				require.Equal(t, c.wantSent, sent)
 			})
-			require.Error(t, err)
-			require.Equal(t, wantSent, sent, "after %s", delay)
 		})
 	}
 }

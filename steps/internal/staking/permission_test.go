@@ -120,6 +120,7 @@ func TestATransactionIsSentAgainOnlyIfItIsStillSafe(t *testing.T) {
 			network.EnsureRosterEntry(f.Network, subject).Transition = &v1alpha1.Transition{Kind: v1alpha1.TransitionRotate, ToKey: steptest.Address(key), RemoteSigner: remote}
 		}
 	}
+	justStopped := func(f *steptest.Fake) { f.Validators[2].IsUnreachable = true } // the commits still have its signature
 	for name, c := range map[string]struct {
 		operation step.Operation
 		kind      v1alpha1.TxKind
@@ -134,6 +135,8 @@ func TestATransactionIsSentAgainOnlyIfItIsStillSafe(t *testing.T) {
 		"a rotation to a remote signer":     {operation.Rotate, v1alpha1.TxRotate, rotating(subject, true), 0, "changed during the rotation"},
 		"a rotation without a transition":   {operation.Rotate, v1alpha1.TxRotate, func(*steptest.Fake) {}, 0, ""},
 		"an unjailing during a rotation":    {operation.Unjail, v1alpha1.TxUnjail, rotating(steptest.SpareKey, false), 0, ""},
+		"an unstake as another node stops":  {operation.ScaleDown, v1alpha1.TxUnstake, justStopped, 0, "do not show yet whether validator-2 signs"},
+		"a rotation as another node stops":  {operation.Rotate, v1alpha1.TxRotate, justStopped, 0, "cannot be restarted safely"},
 	} {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
 			c.change(f)
