@@ -9,7 +9,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -76,11 +75,11 @@ func (d *demo) upgradeDuringDrains(t *testing.T, image string) string {
 	for _, p := range d.pods(t, upgrades) {
 		old[p.UID] = true
 	}
-	// next waits for a new pod of the workflow that has the container and is in the state.
-	next := func(container string, state func(corev1.Pod) bool) (found corev1.Pod) {
-		eventually(t, runLimit, "a pod with container "+container, func(context.Context) (bool, string) {
+	// next waits for a new pod of a template that is in the state. Argo puts the template into the pod's name.
+	next := func(template string, state func(corev1.Pod) bool) (found corev1.Pod) {
+		eventually(t, runLimit, "a pod of template "+template, func(context.Context) (bool, string) {
 			for _, p := range d.pods(t, upgrades) {
-				if !old[p.UID] && state(p) && slices.ContainsFunc(p.Spec.Containers, func(c corev1.Container) bool { return c.Name == container }) {
+				if !old[p.UID] && state(p) && strings.Contains(p.Name, "-"+template+"-") {
 					found, old[p.UID] = p, true
 					return true, ""
 				}
