@@ -40,6 +40,15 @@ func TestWhichValidatorsNeedATransactionOrAWait(t *testing.T) {
 	}
 }
 
+func TestOnlyAManualUnstakeKeepsAValidatorFromJoining(t *testing.T) {
+	t.Parallel()
+	for status, joins := range map[chain.Status]bool{chain.Unstaked: false, chain.Jailed: true} {
+		f := running(0).add(0, status)
+		f.Validators[0].IsChangedManually = true
+		require.Equal(t, joins, len(plan.JoiningValidators(f.Census, roster.Ordinals{0})) > 0, status)
+	}
+}
+
 func TestARemovalNeedsAConfirmationIfOthersHaveDelegated(t *testing.T) {
 	t.Parallel()
 	protected, c := network(func(s *v1alpha1.SafetySpec) { s.ProtectDelegations = true }), running(4).Census

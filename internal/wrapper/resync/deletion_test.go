@@ -12,6 +12,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
+	"github.com/rollcall-dev/rollcall/internal/wrapper/atomicfile"
 	"github.com/rollcall-dev/rollcall/internal/wrapper/join"
 )
 
@@ -163,6 +164,37 @@ func TestNoDataIsDeletedWithoutARecordInTheJournal(t *testing.T) {
 	_, err = v.DeletePreviousDataIfFull(syscall.ENOSPC)
 	require.Error(t, err)
 	require.True(t, hasPreviousData(t, v))
+}
+
+func TestAcceptedDataIsDeletedBetweenTwoRecordsInTheJournal(t *testing.T) {
+	t.Parallel()
+	v := volumeWithData(t, roomForBoth)
+	_, err := v.BeginStateSync(nodeapi.ResyncRequest{ID: "x"}, "")
+	require.NoError(t, errors.Join(err, v.MarkSynced(), v.AcceptNewData()))
+
+	readOnly := open(t, v.home)
+	readOnly.writeFile = func(string, []byte) error { return syscall.EROFS }
+	require.ErrorIs(t, readOnly.DeletePreviousData(), syscall.EROFS)
+	require.True(t, hasPreviousData(t, v), "the journal still offers a rollback")
+
+	require.NoError(t, v.DeletePreviousData())
+	require.Empty(t, open(t, v.home).journal.ObsoleteBackups, "a later backup can have the same name")
+}
+
+func TestAFullVolumeRecordsTheDeletionWhenItHasRoom(t *testing.T) {
+	t.Parallel()
+	v := volumeWithData(t, roomForBoth)
+	_, err := v.BeginStateSync(nodeapi.ResyncRequest{ID: "x", DeleteFirst: true}, "")
+	require.NoError(t, err)
+	v.writeFile = func(path string, content []byte) error { // a fake volume that the previous data fills
+		if hasPreviousData(t, v) {
+			return syscall.ENOSPC
+		}
+		return atomicfile.Write(path, content)
+	}
+	_, err = v.DeletePreviousDataIfFull(syscall.ENOSPC)
+	require.NoError(t, err)
+	require.False(t, open(t, v.home).CanRollBack())
 }
 
 func TestADirectoryThatCannotBeListedDoesNotCountAsEmpty(t *testing.T) {

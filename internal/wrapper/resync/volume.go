@@ -122,14 +122,16 @@ type Volume struct {
 	journal journal
 	// workDir is the directory with the bookkeeping files, relative to home: empty or workDirInData.
 	workDir string
-	// freeBytes returns the free space on the file system of dir. It is a field so that tests can replace it.
+	// freeBytes returns the free space on the file system of dir, and writeFile replaces a file. They are fields so that
+	// tests can imitate a full volume.
 	freeBytes func(dir string) (int64, error)
+	writeFile func(path string, content []byte) error
 }
 
 // Open reads the volume's journal, and continues a replacement that was interrupted. It writes nothing to a volume
 // without such a replacement.
 func Open(home string, log *slog.Logger) (*Volume, error) {
-	v := &Volume{home: home, log: log, freeBytes: freeSpace}
+	v := &Volume{home: home, log: log, freeBytes: freeSpace, writeFile: atomicfile.Write}
 	if !v.isMount("data") {
 		return v, v.resume()
 	}
@@ -200,7 +202,7 @@ func (v *Volume) saveJournal() error {
 	if err != nil {
 		return fmt.Errorf("write %s: %w", v.path(journalFile), err)
 	}
-	return atomicfile.Write(v.path(journalFile), raw)
+	return v.writeFile(v.path(journalFile), raw)
 }
 
 func (v *Volume) advanceStage(to stage) error {
