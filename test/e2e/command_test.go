@@ -73,7 +73,7 @@ func withDetails(args []string) []string {
 	if len(args) == 0 || args[0] == "status" {
 		return args
 	}
-	return slices.Insert(slices.Clone(args), 1, "--verbose")
+	return append(slices.Clone(args), "--verbose")
 }
 
 // submitAsTyped starts a command of the plugin. The process ends with the scenario.
