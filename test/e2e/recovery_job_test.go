@@ -68,7 +68,7 @@ func resyncOnCommonVolumes(t *testing.T, n *network) {
 	n.kubectl(t, "label", "--overwrite", "namespace", n.namespace, "pod-security.kubernetes.io/enforce=privileged", "pod-security.kubernetes.io/warn=privileged")
 	plain := func(ordinal int, home, spec, mounts string) {
 		n.kubectl(t, "patch", "statefulset", validator(ordinal)+"-node", "-p", fmt.Sprintf(`{"spec": {"template": {"spec": {%s, "containers": [{
-			"name": "node", "command": ["demo-chain", "start", "--home", %q], "readinessProbe": {"httpGet": {"path": "/health", "port": "rpc"}},
+			"name": "node", "command": ["demo-chain", "start", "--home", %q], "readinessProbe": {"httpGet": {"path": "/health", "port": 26657}},
 			"volumeMounts": [{"name": "secrets", "mountPath": "/tmp/keys", "readOnly": true}, %s]}]}}}}`, spec, home, mounts))
 	}
 	plain(atData, "$(HOME)", `"securityContext": {"runAsUser": null, "runAsGroup": null}`,

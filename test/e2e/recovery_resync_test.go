@@ -181,7 +181,7 @@ func resyncPlainPod(t *testing.T, n *network) {
 	const plain = 3
 	n.installReconcile(t, "resync-job")
 	n.kubectl(t, "patch", "statefulset", validator(plain)+"-node", "-p", `{"spec": {"template": {"spec": {"containers": [{
-		"name": "node", "command": ["demo-chain", "start", "--home", "/data"], "readinessProbe": {"httpGet": {"path": "/health", "port": "rpc"}},
+		"name": "node", "command": ["demo-chain", "start", "--home", "/data"], "readinessProbe": {"httpGet": {"path": "/health", "port": 26657}},
 		"volumeMounts": [{"name": "secrets", "mountPath": "/tmp/keys", "readOnly": true}]}]}}}}`)
 	n.rollcall(t, "roll", "--without-argo")
 	good := recoveryArchive(t, n, 0)
