@@ -51,8 +51,12 @@ func adoptRefusals(t *testing.T, s *adoptSite) {
 		read := rbacv1.PolicyRule{APIGroups: []string{"*"}, Resources: []string{"pods", "services", "statefulsets", "deployments", "validatornetworks"}, Verbs: []string{"get", "list"}}
 		s.grant(t, "viewer", read)
 		refused(t, fault.Config, yes("--as=viewer"), "needs permission to create pods/proxy")
+		write := rbacv1.PolicyRule{APIGroups: []string{"", "apps", rbacv1.GroupName}, Resources: []string{"*"}, Verbs: []string{"*"}}
+		s.grant(t, "editor", read, write)
+		refused(t, fault.Config, yes("--as=editor"), "needs permission to list poddisruptionbudgets.policy", "as an administrator of the namespace")
 		// This user may create everything except the network, which comes last.
-		s.grant(t, "deployer", read, rbacv1.PolicyRule{APIGroups: []string{"", "apps", rbacv1.GroupName}, Resources: []string{"*"}, Verbs: []string{"*"}})
+		write.APIGroups = append(write.APIGroups, "policy")
+		s.grant(t, "deployer", read, write)
 		refused(t, fault.Config, yes("--as=deployer"), "needs permission to create validatornetworks.rollcall.dev")
 	})
 
