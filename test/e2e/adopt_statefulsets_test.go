@@ -92,7 +92,7 @@ func adoptSharedStatefulSet(t *testing.T, s *adoptSite) {
 	s.installRollcall(t, adoptHelm3, false)
 	s.awaitNodes(t, 4)
 
-	require.Contains(t, s.adopt(t), "an upgrade of release nodes may reset its replicas")
+	require.Contains(t, s.adopt(t), "pause the rollouts of nodes")
 	spec := s.resource(t).Spec
 	require.Equal(t, v1alpha1.WorkloadSpec{StatefulSet: "nodes"}, spec.Workload)
 	require.Equal(t, "signing-{ordinal}", spec.Keys.Secret)

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -49,9 +50,12 @@ func adoptDeployments(t *testing.T, s *adoptSite) {
 	forceScale(t, s.namespace, "deployment/bob-validator", 0)
 	s.awaitReady(t, metav1.ConditionFalse)
 	s.until(t, "the metric of bob's outage", func() bool {
-		watcher := s.listPods(t, "rollcall.dev/component=watch")[0]
-		metrics, _ := s.node(watcher.Name)(t.Context(), "8080", "metrics", nil)
-		return regexp.MustCompile(`rollcall_validator_signing\{[^}]*validator="bob"[^}]*\} 0`).Match(metrics)
+		for series, value := range s.scrapeWatcher(t) {
+			if strings.HasPrefix(series, "rollcall_validator_signing{") && strings.Contains(series, `validator="bob"`) {
+				return value == "0"
+			}
+		}
+		return false
 	})
 	s.query(t, "bob to be jailed", func(ctx context.Context, node chainview.Node) error {
 		jailed, err := everJailed(ctx, node)
@@ -94,13 +98,16 @@ func adoptBarePods(t *testing.T, s *adoptSite) {
 	s.installRollcall(t, adoptHelm4, false)
 	s.awaitNodes(t, 5)
 
-	// The manifests for Git are complete: applied as they are, they leave adopt nothing to add.
+	// The manifests for Git are complete: once reconcile has created its budgets, they leave adopt nothing to add.
 	manifests := execute(t, "", "kubectl-rollcall", "-n", s.namespace, "adopt", "--dry-run", "-o", "yaml")
 	t.Log(manifests)
 	require.Empty(t, s.adopted(t), "objects after a dry run")
 	execute(t, manifests, "kubectl", "apply", "--server-side", "-f", "-")
-	require.Contains(t, s.adopt(t), "Nothing to add")
 	s.awaitReady(t, metav1.ConditionTrue)
+	s.until(t, "the budgets of the validators and the follower", func() bool {
+		return len(strings.Fields(s.kubectl(t, "get", "poddisruptionbudgets", "-o", "name"))) == 2
+	})
+	require.Contains(t, s.adopt(t), "Nothing to add")
 	s.rollcall(t, "verify")
 	require.Regexp(t, `carol .*Bonded`, s.run(t, fault.OK, "status"))
 	s.requireNoRestarts(t, "carol")

@@ -113,10 +113,10 @@ func failLate(t *testing.T, s *scriptedSite, values ...string) string {
 // pruneConfigMap makes a valid change, for which Helm deletes a ConfigMap of the running pods. It returns that name.
 func pruneConfigMap(t *testing.T, s *scriptedSite) string {
 	t.Helper()
-	name := regexp.MustCompile(`tuning-\w+`).FindString(s.kubectl(t, "get", "configmaps", "-o", "name"))
+	name := regexp.MustCompile(`tuning-\w+`).FindString(s.kubectl(t, "get", "pod", validator(0), "-o", "jsonpath={.spec}"))
 	s.release.values = append(s.release.values, "tuning.GAS_LIMIT=200000000")
 	s.helmUpgrade(t)
-	require.NotContains(t, s.kubectl(t, "get", "configmaps", "-o", "name"), name)
+	require.Empty(t, s.kubectl(t, "get", "configmap", name, "--ignore-not-found"))
 	s.assertCheck(t, "references", diag.Failed, name)
 	return name
 }
