@@ -6,6 +6,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
@@ -113,7 +114,7 @@ func (w *batchWait) findPossiblyReturning(snapshot *census.Census, chosen []cens
 			return other.Ordinal != validator.Ordinal && other.SetEntry != nil && !plan.IsDependable(snapshot, other)
 		}
 		if validator.SetEntry != nil && workload.IsReady(validator.Pod) && !snapshot.CountsAsLive(validator.Identity.Address) &&
-			slices.ContainsFunc(snapshot.Validators, isOtherUnavailable) {
+			slices.ContainsFunc(snapshot.Validators, isOtherUnavailable) && !guardswitch.DisabledByTest("returning-member") {
 			return &validator
 		}
 	}
