@@ -225,7 +225,8 @@ func (r *Runner) findCutOffGroups(nodeStates *workload.NodeStates, peers mesh.Me
 	// A node that an upgrade or a recovery has not restarted keeps its connections, but neither votes nor relays votes.
 	nodes := roster.Ordinals(slices.Sorted(maps.Keys(peers)))
 	outdated := slices.DeleteFunc(slices.Clone(nodes), func(o int) bool {
-		return !halted || !r.hasMissedRecovery(nodeStates, restarted, o) && rollout.UpgradeThatOutdatesPod(r.session.Network, nodeStates.ByOrdinal[o]) == nil
+		return !halted || guardswitch.DisabledByTest("lagging-relay") ||
+			!r.hasMissedRecovery(nodeStates, restarted, o) && rollout.UpgradeThatOutdatesPod(r.session.Network, nodeStates.ByOrdinal[o]) == nil
 	})
 	power, reachable := map[int]int64{}, quorum.Power{}
 	for _, member := range r.session.Network.Status.Roster {
