@@ -2,17 +2,14 @@ package adopt
 
 import (
 	"context"
-	"errors"
 	"slices"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
-	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -62,26 +59,23 @@ func (in *inventory) read(ctx context.Context, clients *kube.Clients, hasCRDs bo
 	client, ns, all := clients.Kube, clients.Namespace, metav1.ListOptions{}
 	pods, err := client.CoreV1().Pods(ns).List(ctx, all)
 	if err != nil {
-		return explainAPIError(err, "list", "pods", ns, "")
+		return kube.WrapAPIError(err, "list", "pods", ns, "")
 	}
 	services, err := client.CoreV1().Services(ns).List(ctx, all)
 	if err != nil {
-		return explainAPIError(err, "list", "services", ns, "")
+		return kube.WrapAPIError(err, "list", "services", ns, "")
 	}
 	sets, err := client.AppsV1().StatefulSets(ns).List(ctx, all)
 	if err != nil {
-		return explainAPIError(err, "list", "statefulsets.apps", ns, "")
+		return kube.WrapAPIError(err, "list", "statefulsets.apps", ns, "")
 	}
 	deployments, err := client.AppsV1().Deployments(ns).List(ctx, all)
 	if err != nil {
-		return explainAPIError(err, "list", "deployments.apps", ns, "")
+		return kube.WrapAPIError(err, "list", "deployments.apps", ns, "")
 	}
 	var networks []*v1alpha1.ValidatorNetwork
 	if hasCRDs {
 		networks, err = network.Open(clients, "").OtherNetworks(ctx)
-	}
-	if status := permissionError(err); status != nil {
-		return explainAPIError(status, "list", networkResource, ns, "")
 	}
 	*in = inventory{
 		namespace: ns, services: services.Items, sets: sets.Items, deployments: deployments.Items, networks: networks,
@@ -99,29 +93,4 @@ func (in *inventory) matchesOnly(selector labels.Set, p *corev1.Pod) bool {
 
 func selects(selector labels.Set, p *corev1.Pod) bool {
 	return len(selector) > 0 && selector.AsSelectorPreValidated().Matches(labels.Set(p.Labels))
-}
-
-// networkResource is the name of the ValidatorNetwork resource, as error messages show it.
-const networkResource = "validatornetworks.rollcall.dev"
-
-// permissionError returns the StatusError that err wraps if RBAC has denied the request. It returns nil for any other error, including
-// a denial by admission control, which has the same status Forbidden.
-func permissionError(err error) error {
-	status, ok := errors.AsType[*apierrors.StatusError](err)
-	if ok && apierrors.IsForbidden(status) && kube.AdmissionAdvice(status.Error()).IsEmpty() {
-		return status
-	}
-	return nil
-}
-
-// explainAPIError adds context and advice to an API error. Unlike kube.WrapAPIError, it assumes that the request was made with the user's
-// credentials, and not with Rollcall's ServiceAccount.
-func explainAPIError(err error, verb, resource, namespace, name string) error {
-	status := permissionError(err)
-	if status == nil {
-		return kube.WrapAPIError(err, verb, resource, namespace, name)
-	}
-	return fault.New(fault.Config, "adoption needs permission to %s %s in namespace %s", verb, resource, namespace).
-		Because("%w", status).
-		WithAdvice("run the command as an administrator of the namespace; docs/guides/adopt-a-network.md lists the permissions")
 }

@@ -49,7 +49,7 @@ func (a *adoption) readSecret(ctx context.Context, cluster, name string) (map[st
 	case apierrors.IsNotFound(err):
 		a.secrets[id] = nil
 	case err != nil:
-		return nil, kube.WrapWithCluster(cluster, explainAPIError(err, "get", "secrets", a.namespace, name))
+		return nil, kube.WrapWithCluster(cluster, kube.WrapAPIError(err, "get", "secrets", a.namespace, name))
 	default:
 		a.secrets[id] = map[string][]byte{}
 		maps.Copy(a.secrets[id], s.Data)

@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
@@ -141,8 +142,8 @@ func (a *adoption) probe(ctx context.Context, chainNode *node) (err error) {
 	}
 	proxy := kube.PodProxyTransport{Clients: a.clients.ForCluster(chainNode.cluster)}
 	chainNode.status, err = comet.New(comet.WithTransport(proxy)).Status(ctx, chainNode.endpoint())
-	if permissionError(err) != nil {
-		return explainAPIError(err, "create", "pods/proxy", a.namespace, chainNode.pod.Name)
+	if denial := permissionError(err); denial != nil {
+		return kube.WrapAPIError(denial, "create", "pods/proxy", a.namespace, chainNode.pod.Name)
 	}
 	if trouble := workload.StartupProblem(chainNode.pod); err != nil && trouble != "" {
 		return errors.New(trouble)
@@ -152,8 +153,8 @@ func (a *adoption) probe(ctx context.Context, chainNode *node) (err error) {
 	}
 	// The parsed status has only the key's address, so the public key is read from the raw response.
 	status, err := rawStatus(ctx, proxy, chainNode.endpoint())
-	if permissionError(err) != nil {
-		return explainAPIError(err, "get", "pods/proxy", a.namespace, chainNode.pod.Name)
+	if denial := permissionError(err); denial != nil {
+		return kube.WrapAPIError(denial, "get", "pods/proxy", a.namespace, chainNode.pod.Name)
 	}
 	if err != nil {
 		return err
@@ -236,6 +237,16 @@ func requireDistinctKeys(nodes []*node) error {
 					"give them priv_validator_laddr as a flag or a variable and no private key, or exclude all but one with --selector")
 		}
 		pods[chainNode.status.Address] = chainNode.podTitle()
+	}
+	return nil
+}
+
+// permissionError returns the StatusError that err wraps if RBAC has denied the request. It returns nil for any other error, including
+// a denial by admission control, which has the same status Forbidden.
+func permissionError(err error) error {
+	status, ok := errors.AsType[*apierrors.StatusError](err)
+	if ok && apierrors.IsForbidden(status) && kube.AdmissionAdvice(status.Error()).IsEmpty() {
+		return status
 	}
 	return nil
 }

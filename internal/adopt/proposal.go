@@ -266,7 +266,7 @@ func (p *Proposal) writeSupportingObjects(ctx context.Context, cluster string, o
 			continue
 		}
 		if _, err := core.Secrets(ns).Create(ctx, s, options); err != nil {
-			return explainAPIError(err, "create", "secrets", ns, s.Name)
+			return kube.WrapAPIError(err, "create", "secrets", ns, s.Name)
 		}
 	}
 	for _, s := range p.services {
@@ -274,7 +274,7 @@ func (p *Proposal) writeSupportingObjects(ctx context.Context, cluster string, o
 			continue
 		}
 		if _, err := core.Services(ns).Create(ctx, s, options); err != nil {
-			return explainAPIError(err, "create", "services", ns, s.Name)
+			return kube.WrapAPIError(err, "create", "services", ns, s.Name)
 		}
 	}
 	if p.inspectionGrant != nil {
@@ -366,5 +366,5 @@ func (p *Proposal) explainNetworkError(err error, verb string) error {
 		return fault.New(fault.Config, "the API server rejects ValidatorNetwork %s", p.Network.Name).Because("%w", err).
 			WithAdvice("if a field is unknown, update the CRDs: %s", remedy.UpdateCRDs())
 	}
-	return explainAPIError(err, verb, networkResource, p.clients.Namespace, p.Network.Name)
+	return kube.WrapAPIError(err, verb, v1alpha1.NetworkResource.GroupResource().String(), p.clients.Namespace, p.Network.Name)
 }

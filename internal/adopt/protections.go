@@ -45,9 +45,6 @@ func (a *adoption) planProtections(ctx context.Context) error {
 				remedy.New("as a cluster administrator: %s", remedy.ForceCRDs().InCluster(cluster)))
 		}
 		coverage, err := pdb.ReadCoverage(ctx, clients, a.network)
-		if status := permissionError(err); status != nil {
-			err = explainAPIError(status, "list", "poddisruptionbudgets.policy", clients.Namespace, "")
-		}
 		if err != nil {
 			return kube.WrapWithCluster(cluster, err)
 		}

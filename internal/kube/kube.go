@@ -193,6 +193,9 @@ func WrapAPIError(err error, verb, resource, namespace, name string) error {
 		if advice := AdmissionAdvice(err.Error()); !advice.IsEmpty() {
 			return forbidden.WithAdvice("%s", advice)
 		}
+		if !strings.Contains(err.Error(), `User "system:serviceaccount:`) { // the plugin, with the user's own credentials
+			return forbidden.WithAdvice("ask an administrator for permission to %s %s in namespace %s", verb, resource, namespace)
+		}
 		return forbidden.WithAdvice("grant this service account permission to %s %s in namespace %s; %s prints the command",
 			verb, resource, namespace, remedy.Doctor().InNamespace(namespace))
 	case apierrors.IsUnauthorized(err):

@@ -27,6 +27,10 @@ func TestExplain(t *testing.T) {
 			apierrors.NewForbidden(secrets, "k", errors.New(`User "system:serviceaccount:net:rollcall" cannot get resource "secrets" in API group "" in the namespace "net"`)), fault.Config,
 			[]string{"get secrets net/k", "grant this service account permission to get secrets in namespace net"},
 		},
+		"a user gets no advice about a service account": {
+			apierrors.NewForbidden(secrets, "k", errors.New(`User "guest" cannot get resource "secrets" in API group "" in the namespace "net"`)), fault.Config,
+			[]string{`in the namespace "net"; ask an administrator for permission to get secrets in namespace net`},
+		},
 		"a policy that refuses is no missing right": {
 			apierrors.NewForbidden(secrets, "k", errors.New("ValidatingAdmissionPolicy 'names' with binding 'names' denied request: names begin with team-")), fault.Config,
 			[]string{"names begin with team-; an admission policy rejected"},

@@ -47,17 +47,17 @@ func adoptRefusals(t *testing.T, s *adoptSite) {
 		refused(t, fault.Config, yes(s.operatorKey(t, "alice", keys[1])), "is staked by")
 	})
 	t.Run("missing permission", func(t *testing.T) {
-		refused(t, fault.Config, yes("--as=guest"), "needs permission to list pods")
+		refused(t, fault.Config, yes("--as=guest"), "ask an administrator for permission to list pods")
 		read := rbacv1.PolicyRule{APIGroups: []string{"*"}, Resources: []string{"pods", "services", "statefulsets", "deployments", "validatornetworks"}, Verbs: []string{"get", "list"}}
 		s.grant(t, "viewer", read)
-		refused(t, fault.Config, yes("--as=viewer"), "needs permission to create pods/proxy")
+		refused(t, fault.Config, yes("--as=viewer"), "ask an administrator for permission to create pods/proxy")
 		write := rbacv1.PolicyRule{APIGroups: []string{"", "apps", rbacv1.GroupName}, Resources: []string{"*"}, Verbs: []string{"*"}}
 		s.grant(t, "editor", read, write)
-		refused(t, fault.Config, yes("--as=editor"), "needs permission to list poddisruptionbudgets.policy", "as an administrator of the namespace")
+		refused(t, fault.Config, yes("--as=editor"), "ask an administrator for permission to list poddisruptionbudgets.policy")
 		// This user may create everything except the network, which comes last.
 		write.APIGroups = append(write.APIGroups, "policy")
 		s.grant(t, "deployer", read, write)
-		refused(t, fault.Config, yes("--as=deployer"), "needs permission to create validatornetworks.rollcall.dev")
+		refused(t, fault.Config, yes("--as=deployer"), "ask an administrator for permission to create validatornetworks.rollcall.dev")
 	})
 
 	// The following nodes belong to a second chain, so that a repeated key cannot harm the first.

@@ -550,21 +550,20 @@ func TestAMissingRightIsNamedAndARunThatCantBeLookedUpIsSaidOnce(t *testing.T) {
 	require.Contains(t, next.log.String(), "grant this service account permission to get workflows in namespace "+s.NS)
 }
 
-// as makes the lock's clients those of a user with just these rights.
+// as makes the lock's clients those of a service account with just these rights.
 func (s site) as(t *testing.T, user string, rules ...rbacv1.PolicyRule) func(*lock.Options) {
 	t.Helper()
-	user += "-" + s.NS
 	if len(rules) > 0 {
 		_, err := s.Admin().RbacV1().Roles(s.NS).Create(t.Context(), &rbacv1.Role{ObjectMeta: metav1.ObjectMeta{Name: user}, Rules: rules}, metav1.CreateOptions{})
 		require.NoError(t, err)
 		_, err = s.Admin().RbacV1().RoleBindings(s.NS).Create(t.Context(), &rbacv1.RoleBinding{
 			ObjectMeta: metav1.ObjectMeta{Name: user},
 			RoleRef:    rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "Role", Name: user},
-			Subjects:   []rbacv1.Subject{{APIGroup: rbacv1.GroupName, Kind: "User", Name: user}},
+			Subjects:   []rbacv1.Subject{{Kind: rbacv1.ServiceAccountKind, Namespace: s.NS, Name: user}},
 		}, metav1.CreateOptions{})
 		require.NoError(t, err)
 	}
-	clients := s.Clients(t, t.Name(), func(c *rest.Config) { c.Impersonate.UserName = user })
+	clients := s.Clients(t, t.Name(), func(c *rest.Config) { c.Impersonate.UserName = "system:serviceaccount:" + s.NS + ":" + user })
 	require.Eventually(t, func() bool { // the authorizer learns of new roles in its own time
 		_, err := clients.Dynamic.Resource(v1alpha1.LockResource).Namespace(s.NS).Get(t.Context(), "demo", metav1.GetOptions{})
 		return apierrors.IsForbidden(err) == (len(rules) == 0)
