@@ -14,7 +14,7 @@ import (
 )
 
 // createClaims creates the claims that the StatefulSets will adopt, with the annotation by which
-// the scheduler would choose their nodes.
+// the scheduler would choose their nodes. They lack the network's label, which would mark them as claims of an earlier chain.
 func (n *network) createClaims(t *testing.T, placement []string) {
 	t.Helper()
 	var set appsv1.StatefulSet
@@ -30,7 +30,7 @@ func (n *network) createClaims(t *testing.T, placement []string) {
 	for ordinal, node := range placement {
 		_, err := n.kube.CoreV1().PersistentVolumeClaims(n.namespace).Create(t.Context(), &corev1.PersistentVolumeClaim{
 			ObjectMeta: metav1.ObjectMeta{
-				Name: template.Name + "-" + n.podName(ordinal), Labels: template.Labels,
+				Name:        template.Name + "-" + n.podName(ordinal),
 				Annotations: map[string]string{"volume.kubernetes.io/selected-node": node},
 			},
 			Spec: template.Spec,
