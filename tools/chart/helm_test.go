@@ -78,16 +78,22 @@ func byName(t *testing.T, manifest string) map[string]string {
 	return all
 }
 
+// kustomizeComponents returns the components that kustomize offers too. Each has a boolean switch.
+func kustomizeComponents() []component {
+	return slices.DeleteFunc(slices.Clone(components), func(c component) bool { return filepath.Dir(c.dir) != "components" })
+}
+
 func TestTheChartRendersWhatKustomizeBuilds(t *testing.T) {
 	var switches, dirs []string
-	for _, c := range components[1:] {
-		switches = append(switches, c.value+".enabled=true")
+	for _, c := range kustomizeComponents() {
+		switches = append(switches, c.value+"=true")
 		dirs = append(dirs, c.dir)
 	}
 	built := func(more ...string) map[string]string {
 		objects, err := kustomize.Build(manifests, types.Kustomization{
 			Namespace: "net", Resources: []string{"base"}, Components: slices.Concat(dirs, more),
-			Images: []types.Image{{Name: "rollcall", NewName: "ghcr.io/rollcall-dev/rollcall", NewTag: "dev"}},
+			Images:   []types.Image{{Name: "rollcall", NewName: "ghcr.io/rollcall-dev/rollcall", NewTag: "dev"}},
+			Replicas: []types.Replica{{Name: "rollcall-watch", Count: 2}}, // the default of values.yaml; the component omits the count
 		})
 		require.NoError(t, err)
 		var documents []string
@@ -116,13 +122,21 @@ func TestValues(t *testing.T) {
 		require.NotContains(t, byName(t, h.template(t, "--api-versions=argoproj.io/v1alpha1")), template, "Argo CD alone")
 
 		const operator, alerts = "--api-versions=monitoring.coreos.com/v1/PrometheusRule", "PrometheusRule rollcall"
-		require.Contains(t, byName(t, h.template(t, operator)), alerts)
+		require.Contains(t, byName(t, h.template(t, operator, "--api-versions=monitoring.coreos.com/v1/PodMonitor")), alerts)
+		require.NotContains(t, byName(t, h.template(t, operator)), alerts, "a cluster that would reject the PodMonitor")
 		require.NotContains(t, byName(t, h.template(t)), alerts)
 
-		for _, c := range components[1:] {
+		for _, c := range kustomizeComponents() {
 			source := "templates/generated/" + filepath.Base(c.dir) + ".yaml"
-			require.Contains(t, h.template(t, argo, "--set", c.value+".enabled=true"), source)
-			require.NotContains(t, h.template(t, argo, "--set", c.value+".enabled=false"), source)
+			require.Contains(t, h.template(t, argo, "--set", c.value+"=true"), source)
+			require.NotContains(t, h.template(t, argo, "--set", c.value+"=false"), source)
+		}
+
+		const backup = "CronJob rollcall-backup"
+		require.NotContains(t, byName(t, h.template(t)), backup)
+		scheduled := byName(t, h.template(t, "--set-json", `backup={"schedule":"5 4 * * *","claim":"backups","recipients":["age1a","age1b"]}`))
+		for _, field := range []string{`"schedule": "5 4 * * *"`, `"claimName": "backups"`, `"value": "age1a,age1b"`} {
+			require.Contains(t, scheduled[backup], field)
 		}
 
 		all := byName(t, h.template(t, argo, "--set-json", `image={"repository":"r.example:5000/rollcall","tag":"v1"},nodeSelector={"pool":"ops"},`+
