@@ -35,6 +35,8 @@ func (s *suite) startProxy(t *testing.T) *faultProxy {
 	require.NoError(t, err)
 	proxy := &faultProxy{broadcastBodies: map[string]bool{}, isBroadcast: s.IsBroadcast}
 	upstream := httputil.NewSingleHostReverseProxy(target)
+	// CometBFT closes an idle connection after 10 seconds. A request that reuses it at that moment would be a second, unplanned fault.
+	upstream.Transport = &http.Transport{DisableKeepAlives: true}
 	testEnded := make(chan struct{})
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(r.Body)
