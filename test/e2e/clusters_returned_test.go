@@ -15,6 +15,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
@@ -84,6 +85,6 @@ func withoutGuard(t *testing.T, in *network, name string) *appsv1.StatefulSet {
 	node := &live.Spec.Template.Spec.Containers[0]
 	node.Command = []string{"/usr/bin/demo-chain", "start", "--home=/data", "--p2p.external-address=$(POD_IP):26656"}
 	node.VolumeMounts = append(node.VolumeMounts, corev1.VolumeMount{Name: "secrets", MountPath: "/tmp/keys", ReadOnly: true})
-	node.ReadinessProbe.HTTPGet.Path, node.ReadinessProbe.HTTPGet.Port.StrVal = "/health", "rpc"
+	node.ReadinessProbe.HTTPGet = &corev1.HTTPGetAction{Path: "/health", Port: intstr.FromInt32(26657)}
 	return &appsv1.StatefulSet{TypeMeta: metav1.TypeMeta{APIVersion: "apps/v1", Kind: "StatefulSet"}, ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: live.Spec}
 }

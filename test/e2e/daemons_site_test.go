@@ -110,7 +110,7 @@ func (s *matrixSite) makePlain(t *testing.T, o *unstructured.Unstructured) {
 	node := &pod.Spec.Containers[0]
 	node.Command = []string{"busybox", "sh", "-c", string(script), "start", s.row.daemon, chainID, s.release.Denom}
 	node.EnvFrom = []corev1.EnvFromSource{{ConfigMapRef: &corev1.ConfigMapEnvSource{LocalObjectReference: corev1.LocalObjectReference{Name: "peers"}}}}
-	node.ReadinessProbe.HTTPGet = &corev1.HTTPGetAction{Path: "/health", Port: intstr.FromString("rpc")}
+	node.ReadinessProbe.HTTPGet = &corev1.HTTPGetAction{Path: "/health", Port: intstr.FromInt32(26657)}
 	o.Object, err = runtime.DefaultUnstructuredConverter.ToUnstructured(&set)
 	require.NoError(t, err)
 }
