@@ -186,8 +186,10 @@ spec: {sourceRepos: ["*"], destinations: [{server: "*", namespace: "*"}], cluste
 	runInCluster(t, "redis", nil, "redis-server", "--bind", "127.0.0.1", "--save", "")
 	runInCluster(t, "argocd-repo-server", env("argocd-repo-server"), argocd, redis, "--address=127.0.0.1", "--metrics-address=127.0.0.1")
 	runInCluster(t, "argocd-controller", env("argocd-application-controller"), argocd, redis, "--repo-server=127.0.0.1:8081", "--namespace=argocd")
-	for _, name := range []string{"rollcall", "chain"} {
-		kubectl(strings.ReplaceAll(s.read(t, "cluster/"+name+".yaml"), "https://git.example.com/my-chain.git", url), "apply", "-f", "-")
+	files, err := os.ReadDir(filepath.Join(s.checkout, "cluster"))
+	require.NoError(t, err)
+	for _, file := range files {
+		kubectl(strings.ReplaceAll(s.read(t, "cluster/"+file.Name()), "https://git.example.com/my-chain.git", url), "apply", "-f", "-")
 	}
 }
 
