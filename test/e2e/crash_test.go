@@ -243,8 +243,9 @@ func (d *demo) seek(t *testing.T, w workflow, step string) (pid int, pod string)
 // atWork waits until a step's process has its turn: before, it only waits for the
 // steps before it. It returns false when that moment was missed.
 func atWork(pid int, step string) bool {
+	file := fmt.Sprintf("/proc/%d/root%s/.turns/%s", pid, variable(procFile(pid, "environ"), "ROLLCALL_OUT"), step)
 	for {
-		turn, err := os.ReadFile(fmt.Sprintf("/proc/%d/root/out/.turns/%s", pid, step))
+		turn, err := os.ReadFile(file)
 		switch {
 		case err != nil && syscall.Kill(pid, 0) != nil:
 			return false // it has ended

@@ -43,6 +43,13 @@ func procFile(pid int, name string) string {
 	return string(raw)
 }
 
+// variable returns a value from the file environ of a process.
+func variable(environ, name string) string {
+	_, rest, _ := strings.Cut("\x00"+environ, "\x00"+name+"=")
+	value, _, _ := strings.Cut(rest, "\x00")
+	return value
+}
+
 // programOf is the name that a process was started by, without its folder.
 func programOf(pid int) string {
 	path, _, _ := strings.Cut(procFile(pid, "cmdline"), "\x00")
@@ -52,7 +59,7 @@ func programOf(pid int) string {
 // nodesOf finds the processes of a validator's container.
 func nodesOf(pod string) (pids []int) {
 	for pid := range ownProcesses() {
-		if strings.Contains("\x00"+procFile(pid, "environ"), "\x00POD_NAME="+pod+"\x00") {
+		if variable(procFile(pid, "environ"), "POD_NAME") == pod {
 			pids = append(pids, pid)
 		}
 	}
@@ -62,9 +69,7 @@ func nodesOf(pod string) (pids []int) {
 // process finds a step's process and the pod it is in; pid is 0 when there is none.
 func process(w workflow, step string) (pid int, pod string) {
 	for pid, env := range processes(w, step) {
-		_, rest, _ := strings.Cut(env, "\x00ROLLCALL_POD=")
-		pod, _, _ = strings.Cut(rest, "\x00")
-		return pid, pod
+		return pid, variable(env, "ROLLCALL_POD")
 	}
 	return 0, ""
 }
@@ -80,7 +85,7 @@ func processes(w workflow, step string) iter.Seq2[int, string] {
 			if step != "" && programOf(pid) != step {
 				continue
 			}
-			if env := procFile(pid, "environ"); strings.Contains(env, "\x00ROLLCALL_RUN_UID="+w.uid+"\x00") && !yield(pid, env) {
+			if env := procFile(pid, "environ"); variable(env, "ROLLCALL_RUN_UID") == w.uid && !yield(pid, env) {
 				return
 			}
 		}
