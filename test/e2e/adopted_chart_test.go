@@ -120,12 +120,13 @@ func (u *tutorial) denial(t *testing.T, script string) string {
 	return output
 }
 
-// nodesWithOneValidator returns the Kubernetes nodes whose drain can end although the volumes are local.
-func (u *tutorial) nodesWithOneValidator(t *testing.T) (nodes []string) {
+// nodesWithOneValidator returns the Kubernetes nodes whose drain can end although the volumes are local. They have no
+// sentry, because two drains could otherwise each take the turn of one role, and wait for the other's.
+func (u *tutorial) nodesWithOneValidator(t *testing.T) []string {
 	t.Helper()
-	validators := map[string]int{}
-	for _, pod := range u.listPods(t, validatorSelector) {
-		validators[pod.Spec.NodeName]++
+	roles := map[string][]string{}
+	for _, pod := range u.listPods(t, "app.kubernetes.io/instance=chain") {
+		roles[pod.Spec.NodeName] = append(roles[pod.Spec.NodeName], pod.Labels["app.kubernetes.io/component"])
 	}
-	return slices.DeleteFunc(workers(t), func(node string) bool { return validators[node] != 1 })
+	return slices.DeleteFunc(workers(t), func(node string) bool { return !slices.Equal(roles[node], []string{"validator"}) })
 }

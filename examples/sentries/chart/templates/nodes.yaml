@@ -33,6 +33,13 @@ spec:
       labels: {{ toJson $labels }}
     spec:
       securityContext: {fsGroup: 65532, fsGroupChangePolicy: OnRootMismatch}
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            {{- range list "kubernetes.io/hostname" "topology.kubernetes.io/zone" }}
+            - weight: 100
+              podAffinityTerm: {topologyKey: {{ . }}, labelSelector: {matchLabels: {{ toJson $labels }}}}
+            {{- end }}
       containers:
         - name: node
           image: {{ $.Values.image.repository }}:{{ $.Values.image.tag }}
