@@ -32,8 +32,6 @@ type Daemon struct {
 	// Tags of its build. With netgo and osusergo only what can't do without C is compiled
 	// otherwise than for the others.
 	Tags string
-	// Linknames is for a release whose dependencies use symbols that a newer Go hides.
-	Linknames bool
 	// Prefix of its addresses, and what it stakes.
 	Prefix, Denom string
 	// Options are more of the chain adapter's, and KeyType the chain's name for its operators'
@@ -60,7 +58,7 @@ var All = []Daemon{
 
 // Earlier are earlier releases of daemons in All. Tests only upgrade from them.
 var Earlier = []Daemon{
-	{Name: "wasmd-0.55", Package: "github.com/CosmWasm/wasmd/cmd/wasmd", Cgo: true, Linknames: true, Prefix: "wasm", Denom: "stake"},
+	{Name: "wasmd-0.55", Package: "github.com/CosmWasm/wasmd/cmd/wasmd", Cgo: true, Prefix: "wasm", Denom: "stake"},
 }
 
 // Find returns the daemon of a name.
@@ -81,9 +79,6 @@ func (d Daemon) Binary(ctx context.Context) (string, error) {
 	target := gobuild.Target{Name: "daemon-" + d.Name, Dir: "test/daemons/" + d.Name, Package: d.Package, Cgo: d.Cgo}
 	if d.Tags != "" {
 		target.Flags = []string{"-tags=" + d.Tags}
-	}
-	if d.Linknames {
-		target.Flags = append(target.Flags, "-ldflags=-s -w -checklinkname=0")
 	}
 	if d.Package == "" {
 		// The demo chain's sources, with the module files and the one source of the folder here.
