@@ -74,9 +74,8 @@ func TestARefusedPod(t *testing.T) {
 	t.Run("status and doctor show the cause", func(t *testing.T) {
 		w.scaleByHand(t, 5)
 		defer w.scaleByHand(t, 4)
-		for _, command := range []string{"status", "doctor"} {
-			require.Contains(t, admin.until(t, command, "pod validator-4, FailedCreate"), cause)
-		}
+		require.Contains(t, admin.until(t, "status", "pod validator-4, FailedCreate"), cause)
+		require.Contains(t, admin.until(t, "doctor", "failed   validator-4: FailedCreate"), cause)
 	})
 	t.Run("a full quota allows a restart", func(t *testing.T) {
 		planRoll(t, admin.kubeconfig).is(t, 0)
