@@ -65,11 +65,12 @@ func cases() []testCase {
 			tests: selection{packages: []string{"./test/localnet/..."}, tags: "chain"}},
 		{name: "lock-sample", tier: gate, setup: servers, flags: "-timeout 20m",
 			tests: selection{packages: []string{"./test/lock"}, tags: "integration"}},
-		// The scenarios begin on the demo, which is one chain. These cases are the second chain that two cores can run.
+		// One of its chains has no pause between blocks, and starves any other chain.
+		{name: "steps-long", tier: gate, setup: servers, flags: "-parallel 1 -timeout 60m",
+			tests: selection{packages: steps, tags: "integration,long"}},
+		// The scenarios begin on the demo, which is one chain. This case is the second chain that two cores can run.
 		{name: "steps-disturbed", tier: gate, beside: true, setup: servers, flags: "-parallel 1 -timeout 60m",
 			tests: selection{packages: steps, tags: "integration", run: gateSteps}},
-		{name: "steps-long", tier: gate, beside: true, setup: servers, flags: "-parallel 1 -timeout 60m",
-			tests: selection{packages: steps, tags: "integration,long"}},
 		scenarios("e2e-gate", gate, "LEVEL=gate", ""),
 
 		// The rest, for many hours.
