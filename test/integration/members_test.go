@@ -108,6 +108,7 @@ func (w *world) adminPlugin(t *testing.T, nodes string) func(args ...string) (st
 func TestMembersOfASharedStatefulSet(t *testing.T) {
 	t.Parallel()
 	w, n, g := onChain(t, localnet.Options{BlockTime: time.Second}, nil)
+	pauseRollout(t, w)
 	reconcile, plugin := w.reconciler(t), w.adminPlugin(t, g.URL)
 	n.WaitSigned(10, 0, 1, 2, 3)
 	three := []string{"validator-0", "validator-2", "validator-3"}
@@ -217,6 +218,7 @@ func TestMembersWithAWorkloadEach(t *testing.T) {
 	w.createNode(t, "4")
 	n.StartNode(4)
 	w.podReady(t, "4-node-0")
+	pauseRollout(t, w)
 	reconcile := w.reconciler(t)
 	n.WaitSigned(10, 0, 1, 2, 3)
 

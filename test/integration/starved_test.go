@@ -40,8 +40,13 @@ func signatures(t *testing.T, n *localnet.Network, ordinal int) string {
 func pauseRollout(t *testing.T, w *world) {
 	t.Helper()
 	const paused = `{"spec":{"updateStrategy":{"type":"RollingUpdate","rollingUpdate":{"partition":1000}}}}`
-	_, err := w.Admin().AppsV1().StatefulSets(w.NS).Patch(t.Context(), "validator", types.MergePatchType, []byte(paused), metav1.PatchOptions{})
+	sets := w.Admin().AppsV1().StatefulSets(w.NS)
+	all, err := sets.List(t.Context(), metav1.ListOptions{})
 	require.NoError(t, err)
+	for _, set := range all.Items {
+		_, err := sets.Patch(t.Context(), set.Name, types.MergePatchType, []byte(paused), metav1.PatchOptions{})
+		require.NoError(t, err)
+	}
 }
 
 // rollStarvedTemplate requires that the roll ends at its first validator, and returns that validator.

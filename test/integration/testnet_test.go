@@ -265,8 +265,7 @@ func (x *testnet) managedEditsArePrinted(t *testing.T) {
 		require.EqualValues(t, 150000000, x.balance(t, account[1]))
 	}
 	require.EqualValues(t, 6, x.network(t).Spec.Safety.MaxValidators)
-	// This API server has no kubelet that could run the pods with which that Role lets a run pull images.
-	require.NoError(t, x.Admin().RbacV1().RoleBindings(x.NS).Delete(t.Context(), "rollcall-network-demo", metav1.DeleteOptions{}))
+	x.grantNetwork(t) // add-candidate has applied the whole Role
 }
 
 func proposing(more map[string]string) map[string]string {
