@@ -61,30 +61,25 @@ func sharedStatefulSetAdvice(observed *census.Census, validator census.Validator
 	}
 }
 
-// checkJobRequest returns an error for a request that no Job can carry out.
-func checkJobRequest(observed *census.Census, validator census.Validator, statefulSet *appsv1.StatefulSet, request v1alpha1.ResyncRequest) error {
-	var sharedErr *fault.Error
-	switch err := restorejob.CheckScaleToZero(observed.NodeStates, validator.Ordinal, statefulSet); {
-	case errors.Is(err, restorejob.ErrSharedStatefulSet) && errors.As(err, &sharedErr):
-		return sharedErr.WithAdvice("%s", sharedStatefulSetAdvice(observed, validator))
-	case err != nil:
-		return err
-	case request.Snapshot == "" && request.From == "":
-		return fault.New(fault.Config, "%s does not run rollcall-node, so Rollcall cannot start a state sync",
-			observed.DisplayName(validator.Ordinal)).
-			WithAdvice("%s",
-				remedy.SetParameterTask(operation.ParamSnapshot, "specify an archive with --snapshot URL"))
-	}
-	return nil
-}
-
-// planJob returns the request, completed with the details that the Job needs. planned is the status record of the resync.
+// planJob returns an error for a request that no Job can carry out. Otherwise it returns the request, completed with
+// the details that the Job needs. planned is the status record of the resync.
 func (rs *resyncer) planJob(
 	ctx context.Context, observed *census.Census, validator census.Validator,
 	planned *v1alpha1.Transition, statefulSet *appsv1.StatefulSet, request v1alpha1.ResyncRequest,
 ) (v1alpha1.ResyncRequest, error) {
 	current := observed.NodeStates.ByOrdinal[validator.Ordinal]
-	if planned.ToRevision != current.TemplateRevision { // a StatefulSet that is scaled to zero recreates the pod from its current template
+	var sharedErr *fault.Error
+	switch err := restorejob.CheckScaleToZero(observed.NodeStates, validator.Ordinal, statefulSet); {
+	case errors.Is(err, restorejob.ErrSharedStatefulSet) && errors.As(err, &sharedErr):
+		return request, sharedErr.WithAdvice("%s", sharedStatefulSetAdvice(observed, validator))
+	case err != nil:
+		return request, err
+	case request.Snapshot == "":
+		return request, fault.New(fault.Config, "%s does not run rollcall-node, so Rollcall cannot start a state sync",
+			observed.DisplayName(validator.Ordinal)).
+			WithAdvice("%s",
+				remedy.SetParameterTask(operation.ParamSnapshot, "specify an archive with --snapshot URL"))
+	case planned.ToRevision != current.TemplateRevision: // a StatefulSet that is scaled to zero recreates the pod from its current template
 		return request, fault.New(fault.Refused, "%s has a pending pod template, which the resync would deploy", workload.SourceWorkload(statefulSet)).
 			WithAdvice("%s, or deploy it first: %s", remedy.FixTemplate.WithText("revert the template"),
 				remedy.Roll(rs.session.Layout.Name(validator.Ordinal)).WithParameter(operation.ParamNoRollback, true))

@@ -61,17 +61,6 @@ func (rs *resyncer) planTransition(
 	if err := rs.checkNoConflictingWork(observed, validator.Ordinal); err != nil {
 		return nil, err
 	}
-	statefulSet, err := workload.StatefulSetOf(ctx, rs.session.Clients, rs.session.Layout, validator.Ordinal)
-	if err != nil {
-		return nil, err
-	}
-	// The wrapper rollcall-node replaces the data itself.
-	usesWrapper := nodepod.UsesWrapper(workload.TemplateNodeContainer(statefulSet))
-	if !usesWrapper { // precedes planRestart, whose inspection leaves an ephemeral container in the pod
-		if err := checkJobRequest(observed, validator, statefulSet, request); err != nil {
-			return nil, err
-		}
-	}
 	planned, err := rs.planRestart(ctx, observed, validator)
 	if err != nil {
 		return nil, err
@@ -81,7 +70,11 @@ func (rs *resyncer) planTransition(
 			return nil, err
 		}
 	}
-	if usesWrapper {
+	statefulSet, err := workload.StatefulSetOf(ctx, rs.session.Clients, rs.session.Layout, validator.Ordinal)
+	if err != nil {
+		return nil, err
+	}
+	if nodepod.UsesWrapper(workload.TemplateNodeContainer(statefulSet)) { // the pod runs the wrapper rollcall-node, which replaces the data itself
 		request.Home, request.RunAsUser = "", nil // only a Job needs these
 		if name := rs.session.Layout.Name(validator.Ordinal); validator.Pod != nil && planned.FromRevision == planned.ToRevision {
 			err = requirePodVariables(ctx, rs.session.ClientsOf(validator.Ordinal), validator.Pod.Name, request.Snapshot, name)
