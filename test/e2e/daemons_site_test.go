@@ -157,11 +157,16 @@ func (s *matrixSite) operate(t *testing.T, args ...string) bool {
 	return false
 }
 
-// effects describes everything that an operation may change.
+// effects describes everything that an operation may change. It omits a pod's generation, which the ephemeral container
+// of a read-only inspection raises.
 func (s *matrixSite) effects(t *testing.T) string {
 	t.Helper()
-	const fields = `jsonpath={range .items[*]}{.kind} {.metadata.name} {.metadata.uid} {.metadata.generation} {.status.containerStatuses[*].restartCount} {.data}{"\n"}{end}`
-	return s.kubectl(t, "get", "pods,statefulsets,persistentvolumeclaims,configmaps", "-l", "app.kubernetes.io/component in (validator,settings)", "-o", fields) +
+	describe := func(resources, fields string) string {
+		return s.kubectl(t, "get", resources, "-l", "app.kubernetes.io/component in (validator,settings)",
+			"-o", `jsonpath={range .items[*]}{.kind} {.metadata.name} {.metadata.uid} `+fields+`{"\n"}{end}`)
+	}
+	return describe("pods", "{.spec.containers} {.status.containerStatuses[*].restartCount}") +
+		describe("statefulsets,persistentvolumeclaims,configmaps", "{.metadata.generation} {.data}") +
 		fmt.Sprintf("generation %d, %d transactions", s.resource(t).Generation, s.transactions(t))
 }
 
