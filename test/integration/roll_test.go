@@ -39,7 +39,7 @@ func nodesOfPods(t *testing.T, w *world, n *localnet.Network, validators int) (m
 			for ctx.Err() == nil {
 				time.Sleep(50 * time.Millisecond)
 				if !starvedSince.IsZero() {
-					n.Signal(i, starvation(time.Since(starvedSince)))
+					n.Signal(i, starvation(time.Since(starvedSince), w.starvedPause))
 				}
 				p, err := w.Admin().CoreV1().Pods(w.NS).Get(ctx, w.podName(i), metav1.GetOptions{})
 				if err != nil || p.UID == known {
@@ -78,9 +78,9 @@ func nodesOfPods(t *testing.T, w *world, n *localnet.Network, validators int) (m
 	return worst.Load
 }
 
-// starvation returns the signal for a process that runs for one second, and is then stopped for 2.6 seconds.
-func starvation(age time.Duration) syscall.Signal {
-	if age%(3600*time.Millisecond) < time.Second {
+// starvation returns the signal for a process that runs for one second, and is then stopped for a pause.
+func starvation(age, pause time.Duration) syscall.Signal {
+	if age%(time.Second+pause) < time.Second {
 		return syscall.SIGCONT
 	}
 	return syscall.SIGSTOP

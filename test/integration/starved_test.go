@@ -70,7 +70,7 @@ func rollStarvedTemplate(t *testing.T, w *world) (ordinal int) {
 
 func TestAStarvedTemplateIsRolledBack(t *testing.T) {
 	w, n, _ := onChain(t, localnet.Options{BlockTime: time.Second, SignedBlocksWindow: 400}, nil)
-	w.limit = 5 * time.Minute
+	w.limit, w.starvedPause = 5*time.Minute, 2600*time.Millisecond
 	n.WaitHeight(0, 12)
 	pauseRollout(t, w)
 	nodesOfPods(t, w, n, 4)
@@ -81,7 +81,8 @@ func TestAStarvedTemplateIsRolledBack(t *testing.T) {
 // A chain with timeout_commit = "0s" keeps the CPUs busy, so the test is not parallel.
 func TestRollsWithoutTimeoutCommit(t *testing.T) {
 	w, n, _ := onChain(t, localnet.Options{BlockTime: -1, SignedBlocksWindow: 20000}, nil)
-	w.limit = 5 * time.Minute
+	// This chain waits up to 3 s for each proposer. After a shorter pause, the node may have missed almost no block.
+	w.limit, w.starvedPause = 5*time.Minute, 6600*time.Millisecond
 	n.WaitHeight(0, 70)
 	pauseRollout(t, w)
 	nodesOfPods(t, w, n, 4)

@@ -79,6 +79,8 @@ type world struct {
 	names      []string      // of the validators that have a workload each
 	secrets    []string      // must never show
 	limit      time.Duration // of one step's process
+	// starvedPause is how long a node with a starved template is stopped after each second.
+	starvedPause time.Duration
 
 	// What leakedKeys looks for, and in what.
 	held      []map[string][]byte // what Secrets hold, and held before
