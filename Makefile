@@ -11,7 +11,7 @@ export GOFLAGS := -trimpath -buildvcs=false -gcflags=all=-dwarf=false
 targets = @sed -nE 's/^([a-z0-9%-]+):[^\#]* \#{$(1)} /\1\t/p' $(MAKEFILE_LIST) | awk -F'\t' '{printf "  %-18s %s\n", $$1, $$2}'
 say = @printf '\n==> %(%H:%M:%S)T %s\n' -1 "$(1)"
 # $(call need,COMMAND,PACKAGES) installs the Debian packages if the command is missing.
-need = @command -v $(1) >/dev/null || { apt-get update -qq && apt-get install -qq -y --no-install-recommends $(2); }
+need = @command -v $(1) >/dev/null || test/apt.sh install $(2)
 
 help: ## list the main targets
 	$(call targets,2)

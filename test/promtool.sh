@@ -4,6 +4,7 @@
 set -euo pipefail
 
 command -v promtool && exit
+apt=$(cd "$(dirname "$0")" && pwd)/apt.sh
 dir=${XDG_CACHE_HOME:-$HOME/.cache}/rollcall/tools/promtool
 mkdir -p "$dir"
 exec 9>"$dir.lock"
@@ -12,9 +13,8 @@ if [ ! -x "$dir/promtool" ]; then
 	work=$(mktemp -d)
 	trap 'rm -rf "$work"' EXIT
 	cd "$work"
-	# Before Debian 13, the package prometheus contains it. A new host has no package lists.
-	download() { apt-get download -qq promtool 2>/dev/null || apt-get download -qq prometheus; }
-	if ! { download || { apt-get update -qq && download; }; } >&2; then
+	# Before Debian 13, the package prometheus contains it.
+	if ! { "$apt" download promtool 2>/dev/null || "$apt" download prometheus; } >&2; then
 		echo "error: promtool could not be downloaded with apt-get; put promtool on the PATH" >&2
 		exit 1
 	fi

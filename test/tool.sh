@@ -16,9 +16,7 @@ busybox) binary=busybox version=static conda='' module='' ;;
 *) echo "usage: test/tool.sh helm3|helm4|actionlint|govulncheck|argocd|tilt|prometheus|busybox" >&2; exit 2 ;;
 esac
 
-# The cache belongs to the user, so apt's own user could not write to it.
-download() { apt-get download -qq -o APT::Sandbox::User="$(id -un)" busybox-static; }
-
+apt=$(cd "$(dirname "$0")" && pwd)/apt.sh
 dir=${XDG_CACHE_HOME:-$HOME/.cache}/rollcall/tools/$binary-$version
 mkdir -p "$(dirname "$dir")"
 exec 9>"$dir.lock"
@@ -28,7 +26,8 @@ if [ ! -e "$dir/complete" ]; then
 	rm -rf "$dir"
 	if [ "$binary" = busybox ]; then
 		mkdir -p "$dir/bin"
-		(cd "$dir" && { download || { apt-get update -qq && download; }; }) >&2
+		# The cache belongs to the user, so apt's own user could not write to it.
+		(cd "$dir" && "$apt" download -o APT::Sandbox::User="$(id -un)" busybox-static) >&2
 		dpkg-deb -x "$dir"/busybox-static_*.deb "$dir/files"
 		find "$dir/files" -type f -path '*/bin/busybox' -exec cp {} "$dir/bin" \;
 	elif ! { [ -n "$conda" ] && command -v micromamba >/dev/null && micromamba create -q -y -p "$dir" --override-channels -c conda-forge "$conda=$version" >&2; }; then

@@ -146,7 +146,7 @@ var (
 // debianPackages installs packages if a command is missing.
 func debianPackages(command, packages string) scenario.Build {
 	return scenario.Build{Name: packages, Run: func(ctx context.Context) error {
-		return runScript(ctx, "command -v "+command+" || { apt-get update -qq && apt-get install -qq -y --no-install-recommends "+packages+"; }")
+		return runScript(ctx, "command -v "+command+" || test/apt.sh install "+packages)
 	}}
 }
 

@@ -137,7 +137,7 @@ func scenarios(name string, t tier, variables, names string) testCase {
 
 // debian returns a setup command that installs packages if a command is missing.
 func debian(command, packages string) string {
-	return fmt.Sprintf("command -v %s >/dev/null || { apt-get update -qq && apt-get install -qq -y --no-install-recommends %s; }", command, packages)
+	return fmt.Sprintf("command -v %s >/dev/null || test/apt.sh install %s", command, packages)
 }
 
 // anyOf returns a pattern for any of the words, or the empty pattern for no words.
