@@ -46,3 +46,28 @@ type StorageStatus struct {
 	// +optional
 	KeptSince *metav1.Time `json:"keptSince,omitempty"`
 }
+
+// ConfigMapStatus records the contents of a ConfigMap that a node loads at its start.
+type ConfigMapStatus struct {
+	// Name of the ConfigMap.
+	// +kubebuilder:validation:MaxLength=253
+	Name string `json:"name"`
+	// Cluster is the member cluster of the ConfigMap, if the validators run in several.
+	// +kubebuilder:validation:MaxLength=253
+	// +optional
+	Cluster string `json:"cluster,omitempty"`
+	// Contents has the content that Rollcall has last read, followed by the earlier ones with which a pod still runs.
+	// +kubebuilder:validation:MaxItems=8
+	// +listType=atomic
+	Contents []ConfigMapContent `json:"contents"`
+}
+
+// ConfigMapContent is one content of a ConfigMap.
+type ConfigMapContent struct {
+	// Digest is a hash of the entries.
+	// +kubebuilder:validation:MaxLength=64
+	Digest string `json:"digest"`
+	// After is the creation time of the last pod that is older than this content. It is absent for the first known content.
+	// +optional
+	After *metav1.Time `json:"after,omitempty"`
+}

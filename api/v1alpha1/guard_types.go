@@ -10,6 +10,9 @@ const (
 	// DrainGuardAnnotation with the value "off" disables the drain guard for a PodDisruptionBudget or a whole
 	// ValidatorNetwork. With the value "on", a budget is guarded although it also covers other pods.
 	DrainGuardAnnotation = "rollcall.dev/guard"
+	// DisposableAnnotation on a ValidatorNetwork, with the value "true", marks a devnet: its validators may be deleted, and a
+	// changed pod template needs no trial.
+	DisposableAnnotation = "rollcall.dev/disposable"
 )
 
 // PausesRollouts reports whether Rollcall keeps Kubernetes from deploying changed pod templates.
@@ -33,3 +36,6 @@ type WorkloadStatus struct {
 	// +optional
 	QuorumPods int32 `json:"quorumPods,omitempty"`
 }
+
+// IsDisposable reports whether the network is a devnet.
+func (n *ValidatorNetwork) IsDisposable() bool { return n.Annotations[DisposableAnnotation] == "true" }

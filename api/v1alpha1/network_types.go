@@ -185,8 +185,8 @@ type SafetySpec struct {
 	// +optional
 	RestartSeconds int32 `json:"restartSeconds,omitempty"`
 	// TrialSeconds is how long the first restarted validator of a roll (rolling restart) must stay ready before the
-	// next validator is restarted. The StatefulSet's minReadySeconds and a changed liveness probe can make this wait
-	// longer.
+	// next validator is restarted. Without this field, the trial lasts 60 seconds if the pod template or a ConfigMap has
+	// changed, except in a devnet. The StatefulSet's minReadySeconds and a changed liveness probe can make this wait longer.
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=86400
 	// +optional
@@ -639,6 +639,11 @@ type ValidatorNetworkStatus struct {
 	// +listType=atomic
 	// +optional
 	Storage []StorageStatus `json:"storage,omitempty"`
+	// ConfigMaps records which content of their ConfigMaps the nodes' pods have loaded, sorted by cluster and name.
+	// +kubebuilder:validation:MaxItems=4000
+	// +listType=atomic
+	// +optional
+	ConfigMaps []ConfigMapStatus `json:"configMaps,omitempty"`
 	// Upgrades are the chain upgrades that Rollcall has started to deploy, newest first: the last eight, and any
 	// earlier upgrade that spec.upgrades still lists.
 	// +kubebuilder:validation:MaxItems=72

@@ -55,7 +55,7 @@ type Transition struct {
 	// +kubebuilder:validation:MaxLength=253
 	// +optional
 	ToRevision string `json:"toRevision,omitempty"`
-	// ConfigMaps names the pod's ConfigMaps that were edited after its start. A rollback restores their previous content.
+	// ConfigMaps names the edited ConfigMaps that the restart tries, and that a rollback restores.
 	// +kubebuilder:validation:MaxItems=100
 	// +kubebuilder:validation:items:MaxLength=253
 	// +listType=atomic

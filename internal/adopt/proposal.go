@@ -25,7 +25,6 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
 	"github.com/rollcall-dev/rollcall/internal/kube"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/rbac"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -67,7 +66,6 @@ type Proposal struct {
 	services        []*corev1.Service
 	earlierServices []*corev1.Service // created by an earlier adoption
 	secrets         []*corev1.Secret
-	readyPods       []*corev1.Pod
 	edits           []string // descriptions of the changes to the network, other than new validators
 	protections
 }
@@ -91,7 +89,6 @@ func (a *adoption) proposal() *Proposal {
 	}
 	if a.workloads != nil {
 		p.grant.Role.Rules = append(p.grant.Role.Rules, rbac.ConfigMapRules(a.workloads.Pods())...)
-		p.readyPods = slices.DeleteFunc(slices.Collect(maps.Values(a.workloads.Pods())), func(pod *corev1.Pod) bool { return !workload.IsReady(pod) })
 	}
 	if a.needsInspection {
 		p.inspectionGrant = new(rbac.InspectionGrant(a.network, layout))

@@ -7,14 +7,18 @@ import (
 	"slices"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/admission"
-	"github.com/rollcall-dev/rollcall/internal/kube/configcopy"
+	"github.com/rollcall-dev/rollcall/internal/kube/configmaps"
 	"github.com/rollcall-dev/rollcall/internal/kube/pdb"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/rbac"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
@@ -23,11 +27,16 @@ import (
 
 // protections are the changes that protect the nodes of a network.
 type protections struct {
-	unguardedClusters []string
-	coverageByCluster map[string]*pdb.Coverage // only of the clusters that lack a budget
-	unpausedOrdinals  []int                    // one node's ordinal for each StatefulSet whose rollout is to be paused
+	unguardedClusters         []string
+	clustersWithoutNodeReader []string
+	coverageByCluster         map[string]*pdb.Coverage // only of the clusters that lack a budget
+	unpausedOrdinals          []int                    // one node's ordinal for each StatefulSet whose rollout is to be paused
 	// roster tells the guard which validators are bonded, until the first reconciliation.
 	roster []v1alpha1.RosterEntry
+	// configMaps has what the pods have loaded, and newCopies the names of the copies that copyConfigMaps makes.
+	configMaps     []v1alpha1.ConfigMapStatus
+	newCopies      []string
+	copyConfigMaps func(ctx context.Context, dryRun bool) ([]string, error)
 }
 
 // planProtections finds the missing protections, and warns about those that the adoption cannot add.
@@ -44,6 +53,13 @@ func (a *adoption) planProtections(ctx context.Context) error {
 			a.warn(admission.MissingGuard+kube.ClusterSuffix(cluster),
 				remedy.New("as a cluster administrator: %s", remedy.ForceCRDs().InCluster(cluster)))
 		}
+		switch {
+		case !rbac.LacksNodeReader(ctx, clients):
+		case rbac.ApplyNodeReader(ctx, clients, true) == nil:
+			a.clustersWithoutNodeReader = append(a.clustersWithoutNodeReader, cluster)
+		default:
+			a.warn(rbac.CannotReadNodes+kube.ClusterSuffix(cluster), remedy.New("after the adoption, as a cluster administrator: %s", remedy.ApplyRBAC()))
+		}
 		coverage, err := pdb.ReadCoverage(ctx, clients, a.network)
 		if err != nil {
 			return kube.WrapWithCluster(cluster, err)
@@ -51,8 +67,8 @@ func (a *adoption) planProtections(ctx context.Context) error {
 		if len(coverage.MissingBudgets()) > 0 {
 			a.coverageByCluster[cluster] = coverage
 		}
-		for _, gap := range coverage.Gaps() {
-			a.warn(gap.Message, gap.Advice)
+		for _, f := range diag.AtLeast(diag.Warning, append(coverage.Gaps(ctx), coverage.Blocks(ctx, a.consensusSetIn(cluster), time.Now())...)) {
+			a.warn(f.Message, f.Advice.InCluster(cluster))
 		}
 	}
 	for _, chainNode := range a.validatorNodes() {
@@ -62,6 +78,34 @@ func (a *adoption) planProtections(ctx context.Context) error {
 			})
 		}
 	}
+	return a.planCopies(ctx)
+}
+
+func (a *adoption) consensusSetIn(cluster string) pdb.ConsensusSet {
+	set := pdb.ConsensusSet{PowerByPod: map[string]int64{}, Total: a.totalPower, IsSettled: a.network.Status.LockHolder == ""}
+	for _, chainNode := range a.validatorNodes() {
+		if chainNode.pod != nil && chainNode.cluster == cluster {
+			set.PowerByPod[chainNode.pod.Name] = chainNode.status.VotingPower
+		}
+	}
+	return set
+}
+
+// planCopies finds the ConfigMaps of a new network that a rollback may restore. Reconcile does so for an existing network.
+func (a *adoption) planCopies(ctx context.Context) (err error) {
+	if a.existing != nil {
+		return nil
+	}
+	if a.configMaps, err = configmaps.Observe(ctx, a.clients, a.network, a.workloads, a.workloads.ExpectedNodes()); err != nil {
+		return err
+	}
+	observed := a.network.DeepCopy()
+	observed.Status.ConfigMaps = a.configMaps
+	ready := slices.DeleteFunc(slices.Collect(maps.Values(a.workloads.Pods())), func(pod *corev1.Pod) bool { return !workload.IsReady(pod) })
+	a.copyConfigMaps = func(ctx context.Context, dryRun bool) ([]string, error) {
+		return configmaps.NewKeeper(a.clients, observed, a.workloads).Copy(ctx, ready, dryRun)
+	}
+	a.newCopies, _ = a.copyConfigMaps(ctx, true) // reconcile makes the copies for which this user lacks a permission
 	return nil
 }
 
@@ -70,6 +114,13 @@ func (p *Proposal) describeProtections() (lines []string) {
 	for _, cluster := range p.unguardedClusters {
 		lines = append(lines, fmt.Sprintf("install the admission policy %s%s, which denies changes that would stop a bonded validator",
 			admission.GuardName, kube.ClusterSuffix(cluster)))
+	}
+	for _, cluster := range p.clustersWithoutNodeReader {
+		lines = append(lines, "apply ClusterRole and ClusterRoleBinding "+rbac.NodeReaderName(p.clients.Namespace)+kube.ClusterSuffix(cluster)+
+			", so that a run sees a cordoned Kubernetes node")
+	}
+	for _, name := range p.newCopies {
+		lines = append(lines, "create ConfigMap "+name+", from which a rollback restores "+configmaps.SourceName(name))
 	}
 	for _, cluster := range slices.Sorted(maps.Keys(p.coverageByCluster)) {
 		for _, name := range p.coverageByCluster[cluster].MissingBudgets() {
@@ -92,6 +143,11 @@ func (p *Proposal) applyProtections(ctx context.Context) error {
 			return incomplete(cluster, err)
 		}
 	}
+	for _, cluster := range p.clustersWithoutNodeReader {
+		if err := rbac.ApplyNodeReader(ctx, p.clients.ForCluster(cluster), false); err != nil {
+			return incomplete(cluster, err)
+		}
+	}
 	if err := p.pauseRollouts(ctx); err != nil {
 		return err
 	}
@@ -103,14 +159,16 @@ func (p *Proposal) applyProtections(ctx context.Context) error {
 	if p.existing != nil {
 		return nil
 	}
-	if err := configcopy.Record(ctx, p.clients, p.readyPods, time.Time{}); err != nil {
-		return incomplete("", err)
+	if len(p.newCopies) > 0 {
+		if _, err := p.copyConfigMaps(ctx, false); err != nil {
+			return incomplete("", err)
+		}
 	}
 	store := network.Open(p.clients, p.Network.Name)
 	if p.Network.Spec.Clusters != nil {
 		store = multiClusterStore(p.clients, p.Network.Name)
 	}
-	if err := store.RecordFirstWorkloads(ctx, p.roster); err != nil {
+	if err := store.RecordAdoption(ctx, p.roster, p.configMaps); err != nil {
 		return incomplete("", err)
 	}
 	return nil

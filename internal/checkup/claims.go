@@ -12,6 +12,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
@@ -28,17 +29,10 @@ func VolumeClaims(ctx context.Context, s Snapshot) (found []diag.Finding) {
 	layout, pods, claimCount := s.NodeStates.Layout, s.NodeStates.Pods(), 0
 	for _, ordinal := range roster.WithoutFollowers(slices.Sorted(maps.Keys(pods))) {
 		core := s.Clients.ForCluster(layout.Cluster(ordinal)).Kube.CoreV1()
-		pod, err := core.Pods(s.Network.Namespace).Get(ctx, pods[ordinal].Name, metav1.GetOptions{}) // the listed pods omit their claims
-		if err != nil {
-			return unknown("cannot read pod %s: %v", pods[ordinal].Name, err)
-		}
-		for _, volume := range pod.Spec.Volumes {
-			if volume.PersistentVolumeClaim == nil {
-				continue
-			}
-			claim, err := core.PersistentVolumeClaims(s.Network.Namespace).Get(ctx, volume.PersistentVolumeClaim.ClaimName, metav1.GetOptions{})
+		for _, name := range workload.ReferencedNames(&pods[ordinal].Spec, workload.KindClaim) {
+			claim, err := core.PersistentVolumeClaims(s.Network.Namespace).Get(ctx, name, metav1.GetOptions{})
 			if err != nil {
-				return unknown("cannot read PersistentVolumeClaim %s: %v", volume.PersistentVolumeClaim.ClaimName, err)
+				return unknown("cannot read PersistentVolumeClaim %s: %v", name, err)
 			}
 			claimCount++
 			// All claims of one StatefulSet can share their advice.

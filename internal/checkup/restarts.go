@@ -19,10 +19,16 @@ func Restarts(ctx context.Context, s Snapshot) []diag.Finding {
 		return !roster.IsFollower(ordinal)
 	}
 	found := s.Report(ctx, restartcheck.PossibleRestarts(s.NodeStates, s.NodeStates.ExpectedNodes()))
+	found = slices.DeleteFunc(found, func(f diag.Finding) bool {
+		return f.Check == diag.UntriedChange && (f.Advice.IsEmpty() || f.Reason == restartcheck.ReasonEditedConfigMap && len(s.EditedSettings) > 0)
+	})
 	for i, f := range found {
+		if f.Check == diag.UntriedChange && f.Severity == diag.Failed {
+			found[i].Message = "a drain waits, because " + f.Message
+		}
 		// A problem of followers endangers no voting power. A scheduling problem is a routine cordon, or a lost Kubernetes node,
-		// which has a finding of its own.
-		if f.Check == diag.Scheduling || !slices.ContainsFunc(f.Subjects, isValidator) {
+		// which has a finding of its own. An untried change is the normal state before a roll.
+		if f.Check == diag.Scheduling || f.Check == diag.UntriedChange || !slices.ContainsFunc(f.Subjects, isValidator) {
 			found[i].Severity = min(f.Severity, diag.Warning)
 		}
 	}

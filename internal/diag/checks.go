@@ -45,6 +45,7 @@ const (
 	UpdateStrategy Check = "update strategy"
 	VolumeClaims   Check = "volume claims"
 	NodeSettings   Check = "node settings"
+	SettingsCopies Check = "ConfigMap copies"
 	OtherNodes     Check = "other nodes"
 	Resync         Check = "resync"
 	UpgradeHazards Check = "upgrade hazards" // the summary of the following checks
@@ -59,15 +60,19 @@ const (
 
 // The checks before a restart.
 const (
+	ClaimDeletion     Check = "claim deletion"     // no claim of the pod is being deleted
+	StartScript       Check = "start script"       // no readable script erases the chain data
 	DataDirectory     Check = "data directory"     // the chain data outlives the pod
 	WorkloadOwner     Check = "workload owner"     // no Kubernetes operator controls the workload
 	PodReplacement    Check = "pod replacement"    // the old pod stops before the new pod starts
 	UnguardedRestarts Check = "unguarded restarts" // Kubernetes does not restart the pod without Rollcall's quorum check
 	References        Check = "references"         // the ConfigMaps, Secrets and claims of the new pod exist
+	PeerServices      Check = "peer Services"      // a Service exists through which the new pod reaches a peer
 	KeyMount          Check = "key mount"          // the new pod gets the consensus key
 	Scheduling        Check = "scheduling"         // a Kubernetes node would accept the new pod
 	PodCreation       Check = "pod creation"       // the API server would admit the new pod
 	Rollback          Check = "rollback"           // the previous revision could be restored
+	UntriedChange     Check = "untried change"     // an eviction deploys nothing that only a roll may try
 	LivenessProbe     Check = "liveness probe"     // the probes leave time for a slow start
 	VolumeOwnership   Check = "volume ownership"   // fsGroup does not make the kubelet change the owner of every file
 	PullPolicy        Check = "pull policy"        // the pod can start without its image registry

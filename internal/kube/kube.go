@@ -181,6 +181,17 @@ func AdmissionAdvice(text string) remedy.Advice {
 	return remedy.None
 }
 
+// IsAdmissionDenial reports whether an error comes from validation or admission control. It also matches the text, because a webhook
+// chooses its own status code.
+func IsAdmissionDenial(err error) bool {
+	if err == nil {
+		return false
+	}
+	text := err.Error()
+	return apierrors.IsInvalid(err) || apierrors.IsForbidden(err) && !AdmissionAdvice(text).IsEmpty() ||
+		strings.Contains(text, "denied the request") || strings.Contains(text, "failed calling webhook")
+}
+
 // WrapAPIError adds an exit code and advice to an API error. verb, resource, namespace and name describe the request.
 func WrapAPIError(err error, verb, resource, namespace, name string) error {
 	if err == nil {

@@ -24,6 +24,11 @@ func IsWrittenByRollcall(entry string) bool {
 // IsSetting reports whether rollcall-node applies an entry of the settings ConfigMap to the chain binary's configuration.
 func IsSetting(entry string) bool { return strings.HasSuffix(entry, ".toml") }
 
+// NeedsRestart reports whether an edit of an entry of the settings ConfigMap reaches a node only at its next start.
+func NeedsRestart(entry string) bool {
+	return !IsWrittenByRollcall(entry) && entry != GenesisEntry && entry != SyncModeEntry
+}
+
 // SettingsDigest returns a SHA-256 of the TOML files among a ConfigMap's entries.
 func SettingsDigest(entries map[string]string) string {
 	sum := sha256.New()

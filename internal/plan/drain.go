@@ -7,12 +7,16 @@ import (
 	"strings"
 	"time"
 
+	policyv1 "k8s.io/api/policy/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
+	"github.com/rollcall-dev/rollcall/internal/diag"
+	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/pdb"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
@@ -32,58 +36,60 @@ func IsAvailable(observed *census.Census, validator census.Validator) bool {
 	return health.State == census.Healthy || health.Reason == census.ReasonMissesBlocks
 }
 
-// allowedEvictions returns how many concurrent evictions a PodDisruptionBudget allows when all pods are ready. Like the
-// disruption controller, it rounds percentages up, and allows no eviction without a setting.
-func allowedEvictions(budget pdb.Budget, validators int) int {
-	setting, pods := cmp.Or(budget.MaxUnavailable, budget.MinAvailable), max(budget.ExpectedPods, validators)
-	if setting == nil {
-		return 0
-	}
-	count, err := intstr.GetScaledValueFromIntOrPercent(setting, pods, true)
-	switch {
-	case err != nil:
-		return pods
-	case budget.MaxUnavailable != nil:
-		return count
-	}
-	return max(pods-count, 0)
-}
-
-// DrainBlocker returns why the given PodDisruptionBudgets must not be open (allow evictions) at the same time; empty if
-// that is safe. Kubernetes checks each budget separately, and counts pods, not voting power. So the function assumes
-// the worst case: the strongest validators of all open budgets are evicted simultaneously.
+// DrainBlocker returns why the chain cannot afford that the given PodDisruptionBudgets are open (allow evictions) at the same time;
+// the zero value if it can. Kubernetes checks each budget separately, and counts pods, not voting power. So the function assumes
+// the worst case: the strongest validators of all open budgets are evicted simultaneously. Whether each node would return is a
+// question for package precondition.
 //
-// The parameter latest has the pods as they were last read, which can be later than observed. The returned text
-// contains nothing that changes from block to block, because the caller updates the budget whenever the text changes.
+// The parameter latest has the pods as they were last read, which can be later than observed.
 //
 // Waiting must not block a cluster upgrade forever. So while all validators sign, a single eviction is allowed if the
 // chain could never spare that validator, and after connectivityPatience if it would disconnect the others.
-func DrainBlocker(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, latest *workload.NodeStates, open ...pdb.Budget) string {
-	reason := evictionRisk(vnet, observed, latest, open...)
-	if reason == "" || len(open) != 1 {
-		return reason
+func DrainBlocker(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, latest *workload.NodeStates, open ...pdb.Budget) diag.Finding {
+	risk := evictionRisk(vnet, observed, latest, open...)
+	_, unavailability := unavailableNodes(vnet, observed, latest)
+	if risk == "" || len(open) != 1 || unavailability != "" || globalDrainBlocker(vnet, observed, latest) != "" {
+		return diag.Finding{Message: risk}
 	}
 	members, pods := coveredMembers(open[0], observed, latest)
-	_, unavailability := unavailableNodes(vnet, observed, latest)
-	if allowed := allowedEvictions(open[0], len(pods)); min(allowed, len(pods)) != 1 || unavailability != "" ||
-		cmp.Or(globalDrainBlocker(vnet, observed, latest), keyChangeBlocker(vnet, observed, members), revisionChangeBlocker(observed, latest, members)) != "" {
-		return reason
+	var powers []int64
+	for _, member := range members {
+		powers = append(powers, member.Power())
 	}
-	var strongest int64
-	if len(members) > 0 {
-		strongest = members[0].Power()
+	if min(open[0].AllowedEvictions(), len(pods)) != 1 || surplusBlocker(observed, latest, pods) != "" {
+		if limit := open[0].LimitFinding(powers, observed.Power.Total); limit.Severity != diag.OK {
+			return limit
+		}
+		return diag.Finding{Message: risk}
 	}
-	allSigning := quorum.Power{Total: observed.Power.Total, Live: observed.Power.Total}
-	if !allSigning.KeepsQuorumIfStopped(strongest) || observed.Power.KeepsQuorumIfStopped(strongest) && open[0].ClosedFor >= connectivityPatience {
-		return ""
+	strongest := cmp.Or(powers...)
+	keepsQuorumAmong := func(total int64) bool { return quorum.Power{Total: total, Live: total}.KeepsQuorumIfStopped(strongest) }
+	jailed, jailedPower := jailedMembers(observed)
+	switch {
+	case observed.Power.KeepsQuorumIfStopped(strongest) && open[0].ClosedFor >= connectivityPatience, !keepsQuorumAmong(observed.Power.Total + jailedPower):
+		return diag.Finding{}
+	case !keepsQuorumAmong(observed.Power.Total):
+		return diag.New(diag.NodeDrains, diag.Warning, "%s while %s is jailed", risk, fault.JoinNames(jailed)).
+			WithAdvice(remedy.New("restore the margin: %s", remedy.Unjail(jailed[0])))
 	}
-	return reason
+	return diag.Finding{Message: risk}
 }
 
 // connectivityPatience is how long an eviction waits for the nodes to find other peers.
 const connectivityPatience = 10 * time.Minute
 
-// evictionRisk returns why the evictions under the open budgets could halt the chain or harm a validator; empty if they cannot.
+// jailedMembers returns the validators that an unjailing would return to the consensus set, and the power that they would add.
+func jailedMembers(observed *census.Census) (names []string, power int64) {
+	layout := observed.NodeStates.Layout
+	for _, validator := range observed.Validators {
+		if validator.StakingRecord.Status == chain.Jailed && validator.SetEntry == nil && !validator.HasMovedKey() && !layout.IsRetiredOrSkipped(validator.Ordinal) {
+			names, power = append(names, layout.Name(validator.Ordinal)), power+max(1, validator.StakingRecord.Power)
+		}
+	}
+	return names, power
+}
+
+// evictionRisk returns why the evictions under the open budgets could halt the chain; empty if they cannot.
 func evictionRisk(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, latest *workload.NodeStates, open ...pdb.Budget) string {
 	if reason := globalDrainBlocker(vnet, observed, latest); reason != "" {
 		return reason
@@ -100,28 +106,39 @@ func evictionRisk(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, late
 	}
 	for _, budget := range open {
 		members, pods := coveredMembers(budget, observed, latest)
-		if reason := cmp.Or(keyChangeBlocker(vnet, observed, members), revisionChangeBlocker(observed, latest, members)); reason != "" {
+		if reason := surplusBlocker(observed, latest, pods); reason != "" {
 			return reason
 		}
-		allowed := allowedEvictions(budget, len(pods))
+		for _, node := range pods { // an unready follower may still relay, and its eviction need not use up the budget
+			if node.IsFollower() && !workload.IsReady(latest.ByOrdinal[node.Ordinal].Pod) {
+				evictionCandidates = append(evictionCandidates, []census.Validator{node})
+			}
+		}
+		allowed := budget.AllowedEvictions()
 		for range min(allowed, len(pods), maxCheckedEvictions) {
 			evictionCandidates = append(evictionCandidates, pods)
 		}
-		members = members[:min(len(members), allowed)]
-		for _, validator := range members {
+		for _, validator := range members[:min(len(members), allowed)] {
 			if !observed.Power.KeepsQuorumIfStopped(validator.Power()) {
 				return fmt.Sprintf("the chain would halt without %s", observed.DisplayName(validator.Ordinal))
 			}
 			lostPower += validator.Power()
 		}
 	}
-	switch {
-	case lostPower == 0 || observed.Power.KeepsQuorumIfStopped(lostPower):
+	if lostPower == 0 || observed.Power.KeepsQuorumIfStopped(lostPower) {
 		return connectivityBlocker(observed, evictionCandidates)
-	case len(open) == 1:
-		return "the budget allows more concurrent evictions than the chain can tolerate: set its maxUnavailable to 1"
 	}
-	return "the chain would halt if all open budgets were used concurrently"
+	return "the chain would halt if all allowed evictions took place concurrently"
+}
+
+// surplusBlocker returns a reason while a budget counts a pod that its workload no longer expects. See ToleratesSurplusEvictions.
+func surplusBlocker(observed *census.Census, latest *workload.NodeStates, pods []census.Validator) string {
+	for _, node := range pods {
+		if state := latest.ByOrdinal[node.Ordinal]; !state.ExpectsPod && state.TemplateRevision != "" && workload.IsReady(state.Pod) {
+			return "a scale-down has yet to remove the pod of " + observed.DisplayName(node.Ordinal)
+		}
+	}
+	return ""
 }
 
 // ToleratesSurplusEvictions reports whether the chain would continue if one validator were evicted for each surplus
@@ -131,7 +148,9 @@ func evictionRisk(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, late
 func ToleratesSurplusEvictions(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, surplus roster.Ordinals) bool {
 	var open []pdb.Budget
 	for cluster, pods := range observed.NodeStates.Layout.GroupByCluster(surplus) {
-		open = append(open, pdb.Budget{Cluster: cluster, Selector: labels.Everything(), MaxUnavailable: new(intstr.FromInt32(int32(len(pods))))})
+		budget := pdb.NewBudget(policyv1.PodDisruptionBudgetSpec{MaxUnavailable: new(intstr.FromInt32(int32(len(pods))))}, labels.Everything(), len(pods))
+		budget.Cluster = cluster
+		open = append(open, budget)
 	}
 	return evictionRisk(vnet, observed, observed.NodeStates, open...) == ""
 }
@@ -163,8 +182,11 @@ func unavailableNodes(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, 
 		switch name := observed.DisplayName(node.Ordinal); {
 		case observed.IsDownButCovered(node):
 			first = cmp.Or(first, name+" is not ready and synced, so its signer has fewer nodes")
-		case node.SetEntry != nil &&
-			(!IsAvailable(observed, node) || !observed.HasSignedSinceStart(node.Identity.Address, workload.StartedAt(node.Pod), requiredBlocks)):
+		case node.SetEntry == nil:
+			continue
+		case node.Pod != nil && node.Pod.DeletionTimestamp == nil && !workload.IsReady(node.Pod):
+			first = cmp.Or(first, "the pod of "+name+" is not ready")
+		case !IsAvailable(observed, node) || !observed.HasSignedSinceStart(node.Identity.Address, workload.StartedAt(node.Pod), requiredBlocks):
 			first = cmp.Or(first, name+" has not signed "+CountNoun(requiredBlocks, "block")+" since its pod started")
 		default:
 			continue
@@ -198,30 +220,8 @@ func coveredMembers(budget pdb.Budget, observed *census.Census, latest *workload
 	return members, pods
 }
 
-// keyChangeBlocker returns a reason if one of the members would come back from an eviction without its staked key;
-// otherwise "".
-func keyChangeBlocker(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, members []census.Validator) string {
-	for _, validator := range members {
-		if finding, found := observed.KeyFinding(vnet, validator); found {
-			return fmt.Sprintf("%s must keep its pod: %s; %s", observed.DisplayName(validator.Ordinal), finding.Message, finding.FullAdvice())
-		}
-	}
-	return ""
-}
-
-// revisionChangeBlocker returns a reason if one of the members would come back from an eviction with another revision;
-// otherwise "". A StatefulSet with a partition can recreate the pod from an older revision, and a StatefulSet with the
-// OnDelete strategy can recreate it from an untested template.
-func revisionChangeBlocker(observed *census.Census, latest *workload.NodeStates, members []census.Validator) string {
-	for _, validator := range members {
-		switch state := latest.ByOrdinal[validator.Ordinal]; {
-		case state.HasUnobservedChange:
-			return fmt.Sprintf("the StatefulSet of %s has changed, and its controller has not observed the change yet",
-				observed.DisplayName(validator.Ordinal))
-		case state.NextPodRevision != state.PodRevision:
-			return fmt.Sprintf("an eviction would change the revision of %s from %s to %s: run %s, or revert the template",
-				observed.DisplayName(validator.Ordinal), state.PodRevision, state.NextPodRevision, remedy.Roll())
-		}
-	}
-	return ""
+// CoveredNodes returns the chain nodes whose pods a budget selects.
+func CoveredNodes(budget pdb.Budget, observed *census.Census, latest *workload.NodeStates) []census.Validator {
+	_, pods := coveredMembers(budget, observed, latest)
+	return pods
 }

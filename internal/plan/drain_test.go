@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/intstr"
@@ -52,11 +53,19 @@ func (f facts) ending(o int) facts {
 	return f
 }
 
-// recreatedWith gives a validator's pod revision v1, and its successor another one.
-func (f facts) recreatedWith(o int, next string) facts {
-	u := f.NodeStates.ByOrdinal[o]
-	u.PodRevision, u.NextPodRevision = "v1", next
-	f.NodeStates.ByOrdinal[o] = u
+func (f facts) unready(o int) facts {
+	f.NodeStates.ByOrdinal[o].Pod.Status.Conditions = nil
+	return f
+}
+
+// surplus makes a validator's pod one that a scale-down has yet to remove.
+func (f facts) surplus(o int) facts {
+	f.NodeStates.ByOrdinal[o] = workload.NodeState{Pod: f.NodeStates.ByOrdinal[o].Pod, TemplateRevision: "v1"}
+	return f
+}
+
+func (f facts) withStake(o int, power int64) facts {
+	f.Get(o).StakingRecord.Power = power
 	return f
 }
 
@@ -68,19 +77,19 @@ func (f facts) haltedChain() facts {
 // budgetsFor returns a budget of maxUnavailable 1 for each of the ordinals.
 func budgetsFor(ordinals ...string) (all []pdb.Budget) {
 	for _, o := range ordinals {
-		all = append(all, pdb.Budget{Selector: labels.SelectorFromSet(labels.Set{"validator": o}), MaxUnavailable: new(intstr.FromInt32(1))})
+		all = append(all, pdb.NewBudget(policyv1.PodDisruptionBudgetSpec{MaxUnavailable: new(intstr.FromInt32(1))}, labels.SelectorFromSet(labels.Set{"validator": o}), 1))
 	}
 	return all
 }
 
 func TestWhoMayBeDrained(t *testing.T) {
 	t.Parallel()
-	const tooWide, together = "allows more concurrent evictions", "if all open budgets were used concurrently"
+	const tooWide, together = "concurrent evictions, which would halt the chain", "if all allowed evictions took place concurrently"
 	unavailable := func(n string) []pdb.Budget {
-		return []pdb.Budget{{Selector: labels.Everything(), MaxUnavailable: new(intstr.Parse(n))}}
+		return []pdb.Budget{pdb.NewBudget(policyv1.PodDisruptionBudgetSpec{MaxUnavailable: new(intstr.Parse(n))}, labels.Everything(), 4)}
 	}
 	available := func(n string, pods int) []pdb.Budget {
-		return []pdb.Budget{{Selector: labels.Everything(), MinAvailable: new(intstr.Parse(n)), ExpectedPods: pods}}
+		return []pdb.Budget{pdb.NewBudget(policyv1.PodDisruptionBudgetSpec{MinAvailable: new(intstr.Parse(n))}, labels.Everything(), pods)}
 	}
 	unequal := func() facts { return running(4).add(4, chain.Bonded).in(4, 200).ready() }
 	for name, c := range map[string]struct {
@@ -93,7 +102,7 @@ func TestWhoMayBeDrained(t *testing.T) {
 		"one of four": {facts: running(4).ready()},
 		"one of three, which can never be spared":       {facts: running(3).ready()},
 		"no second of three":                            {facts: running(3).ready().restarted(1, 4), want: "validator-1 has not signed 5 blocks since its pod started"},
-		"no two of three under one budget":              {facts: running(3).ready(), open: unavailable("2"), want: "the chain would halt without validator-0"},
+		"no two of three under one budget":              {facts: running(3).ready(), open: unavailable("2"), want: tooWide},
 		"no two of three under two budgets":             {facts: running(3).ready(), open: budgetsFor("0", "1"), want: "the chain would halt without validator-0"},
 		"nobody while another one is silent":            {facts: running(7).ready().silent(2), want: "validator-2 has not signed 5 blocks since its pod started"},
 		"nobody while another one goes":                 {facts: running(7).ready().ending(6), want: "validator-6 has not signed 5 blocks since its pod started"},
@@ -110,14 +119,16 @@ func TestWhoMayBeDrained(t *testing.T) {
 		"three budgets of seven":                        {facts: running(7).ready(), open: budgetsFor("0", "1", "2"), want: together},
 		"two of seven under one budget":                 {facts: running(7).ready(), open: unavailable("2")},
 		"a percentage that rounds up to two of four":    {facts: running(4).ready(), open: unavailable("33%"), want: tooWide},
-		"three of four must stay":                       {facts: running(4).ready(), open: available("3", 0)},
+		"three of four must stay":                       {facts: running(4).ready(), open: available("3", 4)},
 		"three must stay, and other pods count":         {facts: running(4).ready(), open: available("3", 6), want: tooWide},
 		"nobody on a halted chain":                      {facts: running(7).ready().haltedChain(), want: "the chain is halted"},
 		"nobody with a transaction in flight":           {facts: running(7).ready(), inFlight: true, want: "validator-3 has a transaction in flight"},
 		"nobody during a transition":                    {facts: running(7).ready(), transition: true, want: "validator-3 has a pending rotate"},
-		"a pod that keeps its revision":                 {facts: running(4).ready().recreatedWith(2, "v1")},
-		"a pod that would get another revision":         {facts: running(4).ready().recreatedWith(2, "v2"), want: "would change the revision of validator-2 from v1 to v2"},
-		"another budget's pod would":                    {facts: running(4).ready().recreatedWith(2, "v2"), open: budgetsFor("0")},
+		"nobody while a pod signs, but is not ready":    {facts: running(7).ready().unready(2), want: "the pod of validator-2 is not ready"},
+		"nobody until a surplus pod has gone":           {facts: running(4).add(4, chain.Unstaked).ready().surplus(4), want: "a scale-down has yet to remove"},
+		"none of three while the fourth is jailed":      {facts: running(3).add(3, chain.Jailed).withStake(3, 100).ready(), want: "while validator-3 is jailed"},
+		"one of three if the fourth is tombstoned":      {facts: running(3).add(3, chain.Tombstoned).withStake(3, 100).ready()},
+		"one of two, whom no unjail would spare":        {facts: running(2).add(2, chain.Jailed).withStake(2, 100).ready()},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -132,7 +143,7 @@ func TestWhoMayBeDrained(t *testing.T) {
 			if c.open == nil {
 				c.open = unavailable("1")
 			}
-			why := plan.DrainBlocker(n, c.facts.Census, c.facts.NodeStates, c.open...)
+			why := plan.DrainBlocker(n, c.facts.Census, c.facts.NodeStates, c.open...).Message
 			require.Equal(t, c.want == "", why == "", why)
 			require.Contains(t, why, c.want)
 		})
@@ -162,7 +173,7 @@ func TestNoDrainWhileASharedSignerLacksANode(t *testing.T) {
 		if !c.lost {
 			f.NodeStates.ByOrdinal[standby.Ordinal] = workload.NodeState{Pod: standby.Pod}
 		}
-		why := plan.DrainBlocker(n, f.Census, f.NodeStates, budgetsFor("1")...)
+		why := plan.DrainBlocker(n, f.Census, f.NodeStates, budgetsFor("1")...).Message
 		require.Equal(t, c.want == "", why == "", "%s: %s", name, why)
 		require.Contains(t, why, c.want, name)
 	}
@@ -198,13 +209,13 @@ func TestASentryCanFollowItsDrainedValidator(t *testing.T) {
 	t.Parallel()
 	n, f := behindSentries("ab", "ab", "ab", "ab")
 	f.ending(0)
-	require.Empty(t, plan.DrainBlocker(n, f.Census, f.NodeStates, budgetsFor("a")...))
-	require.Contains(t, plan.DrainBlocker(n, f.Census, f.NodeStates, budgetsFor("a", "1")...), "validator-0 has not signed")
+	require.Empty(t, plan.DrainBlocker(n, f.Census, f.NodeStates, budgetsFor("a")...).Message)
+	require.Contains(t, plan.DrainBlocker(n, f.Census, f.NodeStates, budgetsFor("a", "1")...).Message, "validator-0 has not signed")
 
 	n, f = behindSentries("ab", "a", "ab", "ab")
-	require.Empty(t, plan.DrainBlocker(n, f.Census, f.NodeStates, budgetsFor("a")...))
+	require.Empty(t, plan.DrainBlocker(n, f.Census, f.NodeStates, budgetsFor("a")...).Message)
 	f.ending(0)
-	require.Contains(t, plan.DrainBlocker(n, f.Census, f.NodeStates, budgetsFor("a")...), "no quorum would be connected")
+	require.Contains(t, plan.DrainBlocker(n, f.Census, f.NodeStates, budgetsFor("a")...).Message, "no quorum would be connected")
 }
 
 func TestTheOnlySentryIsDrainedAfterAWait(t *testing.T) {
@@ -212,8 +223,21 @@ func TestTheOnlySentryIsDrainedAfterAWait(t *testing.T) {
 	n, f := behindSentries("a", "a", "a", "a")
 	budget := budgetsFor("a")[0]
 	budget.ClosedFor = 9 * time.Minute
-	require.Contains(t, plan.DrainBlocker(n, f.Census, f.NodeStates, budget), "no quorum would be connected")
+	require.Contains(t, plan.DrainBlocker(n, f.Census, f.NodeStates, budget).Message, "no quorum would be connected")
 	budget.ClosedFor = 10 * time.Minute
-	require.Empty(t, plan.DrainBlocker(n, f.Census, f.NodeStates, budget))
-	require.NotEmpty(t, plan.DrainBlocker(n, f.ending(0).Census, f.NodeStates, budget))
+	require.Empty(t, plan.DrainBlocker(n, f.Census, f.NodeStates, budget).Message)
+	require.NotEmpty(t, plan.DrainBlocker(n, f.ending(0).Census, f.NodeStates, budget).Message)
+}
+
+func TestOnlyFollowersThatConnectValidatorsAreNeeded(t *testing.T) {
+	t.Parallel()
+	_, f := behindSentries("a", "a", "a", "a")
+	require.Equal(t, f.NodeStates.Layout.Followers()[:1], plan.ConnectingFollowers(f.Census))
+
+	for ordinal := range 4 {
+		node := f.Mesh[ordinal]
+		node.Peers = append(node.Peers, chain.Peer{ID: address((ordinal + 1) % 4)}, chain.Peer{ID: address((ordinal + 3) % 4)})
+		f.Mesh[ordinal] = node
+	}
+	require.Empty(t, plan.ConnectingFollowers(f.Census), "the validators reach each other")
 }

@@ -5,8 +5,11 @@ import (
 	"slices"
 
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/census/mesh"
+	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // This file checks that the evictions of a node drain cannot disconnect the validators from each other. An evicted node
@@ -20,6 +23,25 @@ const (
 	// allow evictions at once. The result is then a refusal, so the caller tries fewer budgets.
 	maxConnectivityChecks = 1000
 )
+
+// ConnectingFollowers returns the followers that a member of the consensus set needs. That is none if the members reach each other
+// and a quorum without any follower. Otherwise it is each follower that a member has as a peer, or that has not reported its peers.
+func ConnectingFollowers(observed *census.Census) roster.Ordinals {
+	followers := ordinalsOf(observed.Followers())
+	if len(followers) == 0 || observed.Mesh == nil {
+		return followers
+	}
+	with, without := strongestGroup(observed, mesh.OutsideConnected, nil), strongestGroup(observed, mesh.OutsideConnected, followers)
+	if without.HasQuorum() && len(with.ordinals.Without(followers).Without(without.ordinals)) == 0 {
+		return nil
+	}
+	return slices.DeleteFunc(followers, func(follower int) bool {
+		connections, reported := observed.Mesh[follower]
+		return reported && !slices.ContainsFunc(observed.AllNodes(), func(member census.Validator) bool {
+			return member.SetEntry != nil && slices.ContainsFunc(observed.Mesh[member.Ordinal].Peers, func(peer chain.Peer) bool { return peer.ID == connections.ID })
+		})
+	})
+}
 
 // connectivityBlocker returns why concurrent evictions could leave no quorum connected; empty if they cannot. Each
 // element of evictions stands for one allowed eviction, and lists the validators whose pod it could remove.

@@ -27,14 +27,15 @@ func CrossClusterGrant(namespace string) (Grant, error) {
 }
 
 // CrossClusterRules returns the additional permissions that an operation needs in another cluster: for the chain
-// nodes' RPC, for the PodDisruptionBudgets that block unsafe drains, and for the Job that replaces a node's chain
-// data. In the operation's own cluster, optional parts of Rollcall's installation grant these permissions. Rollcall
+// nodes' RPC, for the PodDisruptionBudgets that block unsafe drains, for the Job that replaces a node's chain
+// data, and to find obsolete copies of ConfigMaps. In the operation's own cluster, optional parts of Rollcall's installation grant these permissions. Rollcall
 // may not be installed in the other clusters, so the network's Role must grant them there.
 func CrossClusterRules() []rbacv1.PolicyRule {
 	return []rbacv1.PolicyRule{
 		ruleForAllObjects("", "pods/proxy", "get", "create"),
 		ruleForAllObjects("policy", "poddisruptionbudgets", "get", "list", "create", "patch", "delete"),
 		ruleForAllObjects("batch", "jobs", "create", "delete"),
+		ruleForAllObjects("", "configmaps", "list"),
 	}
 }
 

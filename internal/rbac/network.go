@@ -6,16 +6,17 @@
 package rbac
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/yaml"
 
@@ -23,7 +24,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
-	"github.com/rollcall-dev/rollcall/internal/kube/configcopy"
+	"github.com/rollcall-dev/rollcall/internal/kube/configmaps"
 	"github.com/rollcall-dev/rollcall/internal/kube/pullpod"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -59,32 +60,31 @@ func NetworkGrant(vnet *v1alpha1.ValidatorNetwork, layout roster.Layout) Grant {
 
 // ConfigMapRules returns the permission to copy the ConfigMaps of the pods, and to restore them in a rollback.
 func ConfigMapRules(pods map[int]*corev1.Pod) []rbacv1.PolicyRule {
-	var names []string
+	var sources, copies []string
 	for _, pod := range pods {
-		for _, name := range configcopy.Names(pod) {
-			names = append(names, name, configcopy.WorkingName(name), configcopy.RejectedName(name))
+		for _, name := range configmaps.CopiedNames(pod) {
+			sources, copies = append(sources, name), append(copies, configmaps.WorkingName(name), configmaps.RejectedName(name))
 		}
 	}
-	slices.Sort(names)
-	return ruleForNames("", "configmaps", names, "create", "patch")
+	return slices.Concat(
+		ruleForNames("", "configmaps", slices.Sorted(slices.Values(append(sources, copies...))), "create", "patch"),
+		ruleForNames("", "configmaps", slices.Sorted(slices.Values(copies)), "delete"),
+	)
 }
 
-// IsConfigMapRule reports whether a rule is that of ConfigMapRules.
+// IsConfigMapRule reports whether a rule is one of ConfigMapRules.
 func IsConfigMapRule(rule rbacv1.PolicyRule) bool {
-	return len(rule.ResourceNames) > 0 && slices.Contains(rule.ResourceNames, configcopy.WorkingName(rule.ResourceNames[0]))
+	return slices.ContainsFunc(rule.ResourceNames, func(name string) bool { return configmaps.SourceName(name) != name })
 }
 
 func newGrant(name, namespace string, rules []rbacv1.PolicyRule, accounts []string) Grant {
 	// The label app.kubernetes.io/name is omitted on purpose. Uninstalling Rollcall deletes objects by that label, and
 	// the Role and RoleBinding must stay as long as the network does.
 	meta := metav1.ObjectMeta{Name: name, Namespace: namespace, Labels: map[string]string{"app.kubernetes.io/part-of": "rollcall"}}
-	kind := func(name string) metav1.TypeMeta {
-		return metav1.TypeMeta{APIVersion: rbacv1.SchemeGroupVersion.String(), Kind: name}
-	}
 	g := Grant{
-		Role: &rbacv1.Role{TypeMeta: kind("Role"), ObjectMeta: meta, Rules: rules},
+		Role: &rbacv1.Role{TypeMeta: typeOf("Role"), ObjectMeta: meta, Rules: rules},
 		Binding: &rbacv1.RoleBinding{
-			TypeMeta: kind("RoleBinding"), ObjectMeta: *meta.DeepCopy(),
+			TypeMeta: typeOf("RoleBinding"), ObjectMeta: *meta.DeepCopy(),
 			RoleRef: rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "Role", Name: meta.Name},
 		},
 	}
@@ -92,6 +92,10 @@ func newGrant(name, namespace string, rules []rbacv1.PolicyRule, accounts []stri
 		g.Binding.Subjects = append(g.Binding.Subjects, rbacv1.Subject{Kind: rbacv1.ServiceAccountKind, Name: account, Namespace: namespace})
 	}
 	return g
+}
+
+func typeOf(kind string) metav1.TypeMeta {
+	return metav1.TypeMeta{APIVersion: rbacv1.SchemeGroupVersion.String(), Kind: kind}
 }
 
 // RulesForValidators returns the permissions that operations need for the nodes with the given ordinals.
@@ -166,26 +170,19 @@ func ruleForNames(group, resource string, names []string, verbs ...string) []rba
 }
 
 // YAML returns the Role and the RoleBinding as two documents.
-func (g Grant) YAML() ([]byte, error) {
-	role, err := yaml.Marshal(g.Role)
-	if err != nil {
-		return nil, err
-	}
-	binding, err := yaml.Marshal(g.Binding)
-	if err != nil {
-		return nil, err
-	}
-	return bytes.Join([][]byte{role, binding}, []byte("---\n")), nil
+func (g Grant) YAML() ([]byte, error) { return YAML(g.Role, g.Binding) }
+
+// YAML returns a role and its binding as two documents.
+func YAML(role, binding runtime.Object) ([]byte, error) {
+	roleYAML, roleErr := yaml.Marshal(role)
+	bindingYAML, bindingErr := yaml.Marshal(binding)
+	return slices.Concat(roleYAML, []byte("---\n"), bindingYAML), errors.Join(roleErr, bindingErr)
 }
 
 // Apply creates or replaces the Role and the RoleBinding. With dryRun, the API server only checks
 // that it would accept them. A nil Binding leaves the RoleBinding as it is.
 func (g Grant) Apply(ctx context.Context, clients *kube.Clients, dryRun bool) error {
-	options := metav1.PatchOptions{FieldManager: "kubectl-rollcall", Force: new(true)}
-	if dryRun {
-		options.DryRun = []string{metav1.DryRunAll}
-	}
-	name := g.Role.Name
+	name, options := g.Role.Name, applyOptions(dryRun)
 	role, err := json.Marshal(g.Role)
 	if err != nil {
 		return err
@@ -207,6 +204,14 @@ func (g Grant) Apply(ctx context.Context, clients *kube.Clients, dryRun bool) er
 		return nil
 	}
 	return explainApplyError(err, "rolebindings", clients.Namespace, name)
+}
+
+func applyOptions(dryRun bool) metav1.PatchOptions {
+	options := metav1.PatchOptions{FieldManager: "kubectl-rollcall", Force: new(true)}
+	if dryRun {
+		options.DryRun = []string{metav1.DryRunAll}
+	}
+	return options
 }
 
 func explainApplyError(err error, resource, namespace, name string) error {

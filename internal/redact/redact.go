@@ -41,7 +41,7 @@ func Text(s string) string {
 		}
 		return Placeholder
 	})
-	return withoutMnemonics(s)
+	return withoutMnemonics(s, minMnemonicWords)
 }
 
 // hostOnly removes the user, the path and the query of a URL. Providers put API keys into any of these parts.
@@ -66,13 +66,13 @@ func hostOnly(url string) string {
 // than four such words in a row, because that list lacks words such as "the" and "is".
 const minMnemonicWords = 8
 
-// withoutMnemonics replaces each run of at least minMnemonicWords BIP 39 words with Placeholder.
-func withoutMnemonics(s string) string {
+// withoutMnemonics replaces each run of at least minWords BIP 39 words with Placeholder.
+func withoutMnemonics(s string, minWords int) string {
 	var out strings.Builder
 	copied := 0                            // how many bytes of s have been handled
 	runStart, runEnd, runLength := 0, 0, 0 // the current run of BIP 39 words
 	endRun := func() {
-		if runLength >= minMnemonicWords {
+		if runLength >= minWords {
 			out.WriteString(s[copied:runStart] + Placeholder)
 			copied = runEnd
 		}

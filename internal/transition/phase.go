@@ -44,7 +44,7 @@ const (
 	ReplaceData
 	// RollBack restores the previous revision, and proves it.
 	RollBack
-	// Prove waits for the new pod's signatures. It completes the transition, rolls it back, or stalls it.
+	// Prove waits for the new pod's signatures. EndingOf decides what follows.
 	Prove
 )
 

@@ -2,8 +2,8 @@
 // of a chain node's pod that is in progress, recorded in status.roster so that a later run can finish it after an
 // interruption.
 //
-// Code that is shared by all operations checks a trait, such as ChangesKey, and does not compare kinds. A new kind
-// therefore needs only an entry in this file, its path in phase.go, and an operation with its actions.
+// Code that is shared by all operations checks a trait, such as ChangesKey, where it can. A new kind needs an entry in this file, its
+// path in phase.go, and an operation with its actions.
 package transition
 
 import (

@@ -28,6 +28,21 @@ rules:
   - apiGroups: [""]
     resources: [pods]
     verbs: [get, list, watch]
+  # A pod is not stopped while its claim is being deleted, or while the Services of all its peers are missing.
+  - apiGroups: [""]
+    resources: [persistentvolumeclaims, services]
+    verbs: [get]
+  # A rollback restores no ConfigMap that another workload uses.
+  - apiGroups: [apps]
+    resources: [deployments, daemonsets]
+    verbs: [list]
+  - apiGroups: [batch]
+    resources: [cronjobs]
+    verbs: [list]
+  # A plan warns if its change would block node drains.
+  - apiGroups: [policy]
+    resources: [poddisruptionbudgets]
+    verbs: [list]
   # To check whether the run that holds the lock still exists.
   - apiGroups: [argoproj.io]
     resources: [workflows]

@@ -363,8 +363,8 @@ spec:
                   trialSeconds:
                     description: |-
                       TrialSeconds is how long the first restarted validator of a roll (rolling restart) must stay ready before the
-                      next validator is restarted. The StatefulSet's minReadySeconds and a changed liveness probe can make this wait
-                      longer.
+                      next validator is restarted. Without this field, the trial lasts 60 seconds if the pod template or a ConfigMap has
+                      changed, except in a devnet. The StatefulSet's minReadySeconds and a changed liveness probe can make this wait longer.
                     format: int32
                     maximum: 86400
                     minimum: 1
@@ -936,6 +936,52 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              configMaps:
+                description: ConfigMaps records which content of their ConfigMaps
+                  the nodes' pods have loaded, sorted by cluster and name.
+                items:
+                  description: ConfigMapStatus records the contents of a ConfigMap
+                    that a node loads at its start.
+                  properties:
+                    cluster:
+                      description: Cluster is the member cluster of the ConfigMap,
+                        if the validators run in several.
+                      maxLength: 253
+                      type: string
+                    contents:
+                      description: Contents has the content that Rollcall has last
+                        read, followed by the earlier ones with which a pod still
+                        runs.
+                      items:
+                        description: ConfigMapContent is one content of a ConfigMap.
+                        properties:
+                          after:
+                            description: After is the creation time of the last pod
+                              that is older than this content. It is absent for the
+                              first known content.
+                            format: date-time
+                            type: string
+                          digest:
+                            description: Digest is a hash of the entries.
+                            maxLength: 64
+                            type: string
+                        required:
+                        - digest
+                        type: object
+                      maxItems: 8
+                      type: array
+                      x-kubernetes-list-type: atomic
+                    name:
+                      description: Name of the ConfigMap.
+                      maxLength: 253
+                      type: string
+                  required:
+                  - contents
+                  - name
+                  type: object
+                maxItems: 4000
+                type: array
+                x-kubernetes-list-type: atomic
               crdRevision:
                 description: |-
                   CRDRevision is the revision of the CRDs that the last run needed. Each run writes it first, so an outdated
@@ -1006,9 +1052,8 @@ spec:
                               type: string
                           type: object
                         configMaps:
-                          description: ConfigMaps names the pod's ConfigMaps that
-                            were edited after its start. A rollback restores their
-                            previous content.
+                          description: ConfigMaps names the edited ConfigMaps that
+                            the restart tries, and that a rollback restores.
                           items:
                             maxLength: 253
                             type: string
@@ -1831,9 +1876,8 @@ spec:
                                     type: string
                                 type: object
                               configMaps:
-                                description: ConfigMaps names the pod's ConfigMaps
-                                  that were edited after its start. A rollback restores
-                                  their previous content.
+                                description: ConfigMaps names the edited ConfigMaps
+                                  that the restart tries, and that a rollback restores.
                                 items:
                                   maxLength: 253
                                   type: string
@@ -2267,9 +2311,8 @@ spec:
                               type: string
                           type: object
                         configMaps:
-                          description: ConfigMaps names the pod's ConfigMaps that
-                            were edited after its start. A rollback restores their
-                            previous content.
+                          description: ConfigMaps names the edited ConfigMaps that
+                            the restart tries, and that a rollback restores.
                           items:
                             maxLength: 253
                             type: string

@@ -13,13 +13,17 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/guardswitch"
-	"github.com/rollcall-dev/rollcall/internal/kube/configcopy"
+	"github.com/rollcall-dev/rollcall/internal/kube/configmaps"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
@@ -71,13 +75,26 @@ func save(ctx context.Context, s *step.Session, _ Config) (step.Result, error) {
 		return step.Result{}, err
 	}
 	s.Network = vnet
-	if started := vnet.Status.LastOperation; started != nil && started.StartedAt != nil {
-		if err := configcopy.Record(ctx, s.Clients, network.ProvenPods(vnet, observed), started.StartedAt.Time); err != nil {
-			s.Warn(remedy.New("a rollback could not restore the nodes' ConfigMaps: %s", step.ErrorAdvice(err)))
-		}
+	if err := copyConfigMaps(ctx, s, observed); err != nil {
+		s.Warn(remedy.New("a rollback could not restore the nodes' ConfigMaps: %s", step.ErrorAdvice(err)))
 	}
 	s.RecordEvent(ctx, network.EventNormal, v1alpha1.EventSucceeded, msg)
 	return step.Result{Message: msg}, nil
+}
+
+// copyConfigMaps keeps the ConfigMaps with which the pods that this run has started work, for a later rollback.
+func copyConfigMaps(ctx context.Context, s *step.Session, observed *census.Census) error {
+	run, proven := s.Network.Status.LastOperation, network.ProvenPods(s.Network, observed)
+	if run == nil || run.StartedAt == nil || !slices.ContainsFunc(proven, func(pod *corev1.Pod) bool {
+		return len(configmaps.CopiedNames(pod)) > 0 && !workload.ReadyCondition(pod).LastTransitionTime.Time.Before(run.StartedAt.Time)
+	}) {
+		return nil
+	}
+	if err := s.ObserveConfigMaps(ctx, observed.NodeStates, observed.NodeStates.ExpectedNodes()); err != nil {
+		return err
+	}
+	_, err := configmaps.NewKeeper(s.Clients, s.Network, observed.NodeStates).Copy(ctx, proven, false)
+	return err
 }
 
 // removeObsoletePin ends an OnDelete strategy that a restart had to leave, because its last pod was not ready yet. Under

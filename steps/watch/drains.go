@@ -4,6 +4,7 @@ import (
 	"context"
 
 	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
 
 	"github.com/rollcall-dev/rollcall/internal/kube/pdb"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -11,11 +12,20 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/reconciler"
 )
 
+const podStopped = "a pod has just stopped"
+
 // onPodStopped signals blockDrains that a pod is no longer ready, if the pod may belong to a validator.
 func (w *watcher) onPodStopped(pod *corev1.Pod) {
 	owner := workload.OwnerOf(pod)
 	if _, inNetwork := roster.LayoutOf(w.network.Load()).Workloads()[owner]; inNetwork {
-		notify(w.podStops)
+		notify(w.closeReasons, podStopped)
+	}
+}
+
+// onBudgetChanged signals blockDrains that an apply of its manifest has opened a closed budget.
+func (w *watcher) onBudgetChanged(object any) {
+	if budget, ok := object.(*policyv1.PodDisruptionBudget); ok && pdb.IsReopened(budget) {
+		notify(w.closeReasons, "a closed budget has just been applied again")
 	}
 }
 
@@ -29,10 +39,10 @@ func (w *watcher) blockDrains(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-w.podStops:
+		case reason := <-w.closeReasons:
 			vnet := w.network.Load()
 			drainGuard := pdb.Guard{Clients: w.session.Clients, Network: vnet, Clusters: reconciler.GuardedClusters(vnet), Log: w.session.Log, Now: w.session.Now}
-			_, _ = drainGuard.Close(ctx, "a pod has just stopped") // the reconciliation reports any error
+			_, _ = drainGuard.Close(ctx, reason) // the reconciliation reports any error
 			w.requestReconcile()
 		}
 	}

@@ -3,6 +3,8 @@ package watch
 import (
 	"context"
 	"reflect"
+	"slices"
+	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -13,6 +15,8 @@ import (
 	"k8s.io/client-go/dynamic/dynamicinformer"
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/metadata"
+	"k8s.io/client-go/metadata/metadatainformer"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
 
@@ -98,6 +102,44 @@ func (w *watcher) startInformers(ctx context.Context) error {
 	networks.Start(ctx.Done())
 	if cache.WaitForCacheSync(ctx.Done(), synced...) {
 		w.ready.Store(true)
+	}
+	return w.startDrainInformers(ctx, config, client)
+}
+
+// startDrainInformers starts the informers for the budgets, and for the metadata of the objects that a node may need. Without them the
+// drain guard is only slower, so nothing waits for their caches.
+func (w *watcher) startDrainInformers(ctx context.Context, config *rest.Config, client kubernetes.Interface) error {
+	metadataClient, err := metadata.NewForConfig(config)
+	if err != nil {
+		return fault.New(fault.Config, "create the Kubernetes client").Wrap(err)
+	}
+	namespace := w.session.Clients.Namespace
+	budgets := informers.NewSharedInformerFactoryWithOptions(client, 0, informers.WithNamespace(namespace))
+	_, err = budgets.Policy().V1().PodDisruptionBudgets().Informer().AddEventHandler(cache.ResourceEventHandlerFuncs{
+		UpdateFunc: func(_, after any) { w.onBudgetChanged(after) },
+	})
+	if err != nil {
+		return err
+	}
+	needs := metadatainformer.NewFilteredSharedInformerFactory(metadataClient, 0, namespace, nil)
+	var synced []cache.InformerSynced
+	for _, kind := range []string{workload.KindConfigMap, workload.KindClaim, workload.KindService} {
+		onChange := func(object any) {
+			if name, err := cache.DeletionHandlingObjectToName(object); err == nil && w.memo.NoteChange(kind, name.Name) {
+				w.onChange()
+			}
+		}
+		registration, err := needs.ForResource(corev1.SchemeGroupVersion.WithResource(strings.ToLower(kind) + "s")).Informer().
+			AddEventHandler(cache.ResourceEventHandlerFuncs{AddFunc: onChange, DeleteFunc: onChange, UpdateFunc: func(_, after any) { onChange(after) }})
+		if err != nil {
+			return err
+		}
+		synced = append(synced, registration.HasSynced)
+	}
+	budgets.Start(ctx.Done())
+	needs.Start(ctx.Done())
+	w.watchesNeeds = func() bool { // the informers see only this cluster
+		return !roster.LayoutOf(w.network.Load()).IsMultiCluster() && !slices.ContainsFunc(synced, func(hasSynced cache.InformerSynced) bool { return !hasSynced() })
 	}
 	return nil
 }

@@ -84,7 +84,7 @@ func (w *watcher) pollMemberClusters(ctx context.Context, poll func(context.Cont
 		latest := poll(ctx)
 		for ordinal, previousState := range previous.remoteWorkloads {
 			if pod := latest.remoteWorkloads[ordinal].Pod; workload.IsReady(previousState.Pod) && (!workload.IsReady(pod) || pod.UID != previousState.Pod.UID) {
-				notify(w.podStops)
+				notify(w.closeReasons, podStopped)
 			}
 		}
 		if !reflect.DeepEqual(previous.relevantFields(), latest.relevantFields()) {

@@ -46,7 +46,7 @@ func TestChangesInOtherMembersBecomeEvents(t *testing.T) {
 			time.Sleep(clusterPollInterval)
 			synctest.Wait()
 			require.Len(t, w.trigger, c.events, name)
-			require.Len(t, w.podStops, c.closes, name)
+			require.Len(t, w.closeReasons, c.closes, name)
 		})
 	}
 }

@@ -1,5 +1,5 @@
-// Package watch reconciles a network within a second of any change to its StatefulSet, a validator pod or the
-// ValidatorNetwork. A reconciliation detects drift, a difference between the desired and the observed state, and starts
+// Package watch reconciles a network within a second of any change to its StatefulSet, a validator pod, the
+// ValidatorNetwork, or a ConfigMap, claim or Service that a node needs. A reconciliation detects drift, a difference between the desired and the observed state, and starts
 // an operation that repairs it.
 //
 // Events that arrive during a repair are coalesced into one reconciliation. The watcher is level-triggered, so a
@@ -109,24 +109,25 @@ func (w *watcher) awaitNetwork(ctx context.Context) error {
 
 // watcher reconciles one network continuously.
 type watcher struct {
-	config             Config
-	session            *step.Session
-	reconcile          func(context.Context, reconciler.Options) (reconciler.Outcome, error) // runs one reconciliation
-	metrics            *metrics
-	trigger            chan struct{} // signals that a reconciliation is due; capacity 1
-	podStops           chan struct{} // signals that a pod has stopped; capacity 1
-	ready              atomic.Bool
-	network            atomic.Pointer[v1alpha1.ValidatorNetwork] // as last read, for other goroutines
-	lastStatusWrite    reconciler.LastStatusWrite
-	configMapsCopiedAt time.Time
-	errorBackoff       time.Duration // the current delay between failing reconciliations; 0 unless the last one returned an error
-	lastLoggedDrift    string        // the last differences that were logged
-	lastGuardError     string        // the last logged error of the update of the PodDisruptionBudgets (the drain guard)
+	config          Config
+	session         *step.Session
+	reconcile       func(context.Context, reconciler.Options) (reconciler.Outcome, error) // runs one reconciliation
+	metrics         *metrics
+	trigger         chan struct{} // signals that a reconciliation is due; capacity 1
+	closeReasons    chan string   // signals that the budgets must close at once; capacity 1
+	ready           atomic.Bool
+	network         atomic.Pointer[v1alpha1.ValidatorNetwork] // as last read, for other goroutines
+	lastStatusWrite reconciler.LastStatusWrite
+	memo            reconciler.Memo
+	watchesNeeds    func() bool   // reports whether events show the changes of what the nodes need
+	errorBackoff    time.Duration // the current delay between failing reconciliations; 0 unless the last one returned an error
+	lastLoggedDrift string        // the last differences that were logged
+	lastGuardError  string        // the last logged error of the update of the PodDisruptionBudgets (the drain guard)
 }
 
 func newWatcher(session *step.Session, config Config, reconcileOnce func(context.Context, reconciler.Options) (reconciler.Outcome, error)) *watcher {
 	return &watcher{config: config, session: session, reconcile: reconcileOnce, metrics: newMetrics(), trigger: make(chan struct{}, 1),
-		podStops: make(chan struct{}, 1)}
+		closeReasons: make(chan string, 1)}
 }
 
 // logDrift logs the differences, unless they are the same as last time.
@@ -142,12 +143,12 @@ func (w *watcher) logDrift(report drift.Report) error {
 }
 
 // requestReconcile triggers a reconciliation. Requests that arrive before it starts are coalesced.
-func (w *watcher) requestReconcile() { notify(w.trigger) }
+func (w *watcher) requestReconcile() { notify(w.trigger, struct{}{}) }
 
 // notify sends a notification without blocking. It does nothing if one is already pending.
-func notify(c chan<- struct{}) {
+func notify[T any](c chan<- T, value T) {
 	select {
-	case c <- struct{}{}:
+	case c <- value:
 	default:
 	}
 }
@@ -273,9 +274,11 @@ type reconcileResult struct {
 // reconcileAndRecordMetrics runs one reconciliation, and records it in the metrics.
 func (w *watcher) reconcileAndRecordMetrics(ctx context.Context) (r reconcileResult) {
 	start := time.Now()
-	r.Outcome, r.err = w.reconcile(ctx, reconciler.Options{
-		Settings: w.config.Settings, Show: w.logDrift, Recorded: &w.lastStatusWrite, ConfigMapsCopiedAt: &w.configMapsCopiedAt, IsWatcher: true,
-	})
+	options := reconciler.Options{Settings: w.config.Settings, Show: w.logDrift, Recorded: &w.lastStatusWrite, IsWatcher: true}
+	if w.watchesNeeds != nil && w.watchesNeeds() {
+		options.Memo = &w.memo
+	}
+	r.Outcome, r.err = w.reconcile(ctx, options)
 	if n := w.session.Network; n != nil {
 		w.network.Store(n.DeepCopy())
 		r.keyReturned = network.KeyReturned(n) != ""

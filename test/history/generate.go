@@ -41,7 +41,7 @@ func (k Kind) MustFail() bool {
 func Kinds() []Kind {
 	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(
 		commands, edits, votes, faults, soleFaults, witnessFaults, operatorCommands, recoveryCommands, recoveryFaults, []Kind{Sign, LoseRun, Cordon, Move},
-		worldCommands, worldEdits, worldFaults, clusterFaults, clusterEdits,
+		worldCommands, worldEdits, worldFaults, clusterFaults, clusterEdits, editsInPlace,
 	))))
 }
 

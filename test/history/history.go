@@ -22,44 +22,46 @@ type History struct {
 
 // Setup describes the network. The zero value is the demo.
 type Setup struct {
-	Each        bool // one StatefulSet for each validator
-	Watcher     bool // with the drain guard; otherwise reconcile runs only after the last action
-	OnDelete    bool // the owner's update strategy, in place of a partition
-	DriftRoll   bool // spec.drift.roll
-	DriftReport bool // spec.drift.policy is report, as after adopt
-	Restores    bool // spec.drift.policy is restore
-	NoBudget    bool // spec.safety.faultBudget is 0, and minValidators 1
-	JobPolicy   bool // a run is also retried after a timeout, and its back-off doubles; otherwise it is retried much like a workflow
-	Unjail      bool // spec.safety.unjail
-	Immutable   bool // immutable Secrets, and two pods on each Kubernetes node
-	Unguarded   bool // the nodes do not run under rollcall-node, so nothing refuses a key in use
-	ExitsAtHalt bool // the node process ends at the upgrade height
-	Sidecar     bool // another container precedes the node's
-	ByOrdinal   bool // spec.keys.secret uses {ordinal}
-	Sole        bool // the network manages only the first validator; the other four are external
-	NodeStatus  bool // the conditions of a pod show that its Kubernetes node is lost
-	NodeReader  bool // Rollcall may read Nodes and PersistentVolumes
-	SlowStop    bool // a pod uses up its grace period of 60 seconds
-	Witnesses   bool // spec.chain.witnesses has two entries
-	Keyless     bool // no Secret has an operator key
-	Offline     bool // spec.keys.offline
-	Protected   bool // spec.safety.protectDelegations
-	Resyncs     bool // the pods mount a settings ConfigMap, and rollcall-node carries out its requests
-	Large       bool // up to LargeValidators, two pods on each Kubernetes node, and rolls with --at-once auto
-	Ordered     bool // podManagementPolicy: OrderedReady
-	BlockProbe  bool // a pod is ready only once its node has seen a new block
-	LateHalt    bool // a node executes the block at its halt height, as with Cosmos SDK 0.50.0 to 0.50.9
-	InternalWAL bool // a node that restarts within a round is stuck in it, as with only_internal_wal of celestia-core
-	LateTx      bool // a transaction waits 15 blocks in the mempool
-	LostTx      bool // the first broadcast is lost
-	FullSet     bool // max_validators is the number with which the chain starts
-	BlindPlans  bool // no node answers a plan's check of a stake, so a refusal comes only at the transaction
-	Survive     bool // spec.safety.survive: a cluster or a zone if there are any, and otherwise a Kubernetes node
-	Arriving    bool // the last validator runs in another network, and can move into this one
-	SilentCuts  bool // a request across a partition of member clusters times out; otherwise it is refused
-	PrunedEnv   bool // each edit of the template replaces a ConfigMap with a hashed name
-	Deployments bool // with Each: Deployments in place of the StatefulSets
-	Listed      bool // without Each: spec.workload.nodes lists each pod of the shared StatefulSet
+	Each         bool // one StatefulSet for each validator
+	Watcher      bool // with the drain guard; otherwise reconcile runs only after the last action
+	OnDelete     bool // the owner's update strategy, in place of a partition
+	DriftRoll    bool // spec.drift.roll
+	DriftReport  bool // spec.drift.policy is report, as after adopt
+	Restores     bool // spec.drift.policy is restore
+	NoBudget     bool // spec.safety.faultBudget is 0, and minValidators 1
+	JobPolicy    bool // a run is also retried after a timeout, and its back-off doubles; otherwise it is retried much like a workflow
+	Unjail       bool // spec.safety.unjail
+	Immutable    bool // immutable Secrets, and two pods on each Kubernetes node
+	Unguarded    bool // the nodes do not run under rollcall-node, so nothing refuses a key in use
+	ExitsAtHalt  bool // the node process ends at the upgrade height
+	Sidecar      bool // another container precedes the node's
+	ByOrdinal    bool // spec.keys.secret uses {ordinal}
+	Sole         bool // the network manages only the first validator; the other four are external
+	NodeStatus   bool // the conditions of a pod show that its Kubernetes node is lost
+	NodeReader   bool // Rollcall may read Nodes and PersistentVolumes
+	SlowStop     bool // a pod uses up its grace period of 60 seconds
+	Witnesses    bool // spec.chain.witnesses has two entries
+	Keyless      bool // no Secret has an operator key
+	Offline      bool // spec.keys.offline
+	Protected    bool // spec.safety.protectDelegations
+	Resyncs      bool // the pods mount a settings ConfigMap, and rollcall-node carries out its requests
+	Large        bool // up to LargeValidators, two pods on each Kubernetes node, and rolls with --at-once auto
+	Ordered      bool // podManagementPolicy: OrderedReady
+	BlockProbe   bool // a pod is ready only once its node has seen a new block
+	LateHalt     bool // a node executes the block at its halt height, as with Cosmos SDK 0.50.0 to 0.50.9
+	InternalWAL  bool // a node that restarts within a round is stuck in it, as with only_internal_wal of celestia-core
+	LateTx       bool // a transaction waits 15 blocks in the mempool
+	LostTx       bool // the first broadcast is lost
+	FullSet      bool // max_validators is the number with which the chain starts
+	BlindPlans   bool // no node answers a plan's check of a stake, so a refusal comes only at the transaction
+	Survive      bool // spec.safety.survive: a cluster or a zone if there are any, and otherwise a Kubernetes node
+	Arriving     bool // the last validator runs in another network, and can move into this one
+	SilentCuts   bool // a request across a partition of member clusters times out; otherwise it is refused
+	PrunedEnv    bool // each edit of the template replaces a ConfigMap with a hashed name
+	Deployments  bool // with Each: Deployments in place of the StatefulSets
+	Listed       bool // without Each: spec.workload.nodes lists each pod of the shared StatefulSet
+	Production   bool // the network is not disposable, so a change has a trial
+	MountedFlags bool // the nodes read their flags from a ConfigMap that the user edits in place
 
 	World
 }
@@ -75,7 +77,7 @@ func (s *Setup) Options() []Option {
 		{"internal-wal", &s.InternalWAL}, {"ordered-ready", &s.Ordered}, {"block-probe", &s.BlockProbe}, {"late-halt", &s.LateHalt}, {"late-tx", &s.LateTx}, {"lost-tx", &s.LostTx},
 		{"full-set", &s.FullSet}, {"blind-plans", &s.BlindPlans}, {"survive", &s.Survive}, {"arriving", &s.Arriving}, {"silent-cuts", &s.SilentCuts}, {"drift-report", &s.DriftReport},
 		{"drift-restore", &s.Restores}, {"no-fault-budget", &s.NoBudget}, {"job-policy", &s.JobPolicy}, {"pruned-env", &s.PrunedEnv},
-		{"deployments", &s.Deployments}, {"listed", &s.Listed},
+		{"deployments", &s.Deployments}, {"listed", &s.Listed}, {"production", &s.Production}, {"mounted-flags", &s.MountedFlags},
 	}
 }
 

@@ -52,6 +52,7 @@ func Worlds(seed uint64) History {
 	if h.Setup.Offline {
 		h.Actions = withSignatures(h.Actions, d.Rand)
 	}
+	dice{rand.New(rand.NewPCG(seed, 46))}.withEditInPlace(&h)
 	h.fit()
 	if h.Setup.Arriving {
 		h.Actions = d.withArrival(h.Actions, len(h.Setup.Powers())-1)

@@ -155,7 +155,7 @@ func (w *world) follow(m message, tried attempts) bool {
 	// The user has edited a Secret on purpose, and first tries to finish that change.
 	finishes := slices.ContainsFunc(w.requests(m), func(r request) bool { return r.changesKey() && tried[r.String()] == notTried })
 	repaired := w.carryOut(m, func(c remedy.Command) bool {
-		return !(finishes && c.Task() == remedy.RestoreKey) && w.repair(c.Task(), m)
+		return !(finishes && c.Task() == remedy.RestoreKey) && w.repair(c.Task(), m) || w.keepVolume(c)
 	})
 	return w.continueWith(m, tried, repaired)
 }
@@ -189,7 +189,7 @@ func (w *world) investigate(m message, tried attempts) bool {
 	if w.halted() { // nothing continues by itself after a repair
 		guide.failed = m.failed
 	}
-	if w.hasMistake() && w.follow(guide, tried) {
+	if (w.hasMistake() || w.hasBrokenFlags()) && w.follow(guide, tried) {
 		return true
 	}
 	deletion := message{Advice: remedy.FixNode.WithText("delete the pods that have an outdated Secret or template").Advice()}

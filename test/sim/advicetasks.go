@@ -95,7 +95,7 @@ func (w *world) troubleshoot() remedy.Advice {
 			all = append(all, remedy.Resync(v.name).Advice())
 		case w.Topology != "" && w.Topology != history.PodNames && w.isCutOff(v) && !v.container.waiting && !w.halted():
 			all = append(all, remedy.AddPeers.WithText("list more peers").Advice())
-		case broken(&p.Spec) || !w.follows(v) && !w.halted():
+		case broken(&p.Spec) || v.hasBrokenFlags || !w.follows(v) && !w.halted():
 			all = append(all, remedy.Roll(v.name).Advice())
 		case r.Status == chain.Jailed && r.Power > 0 && v.elsewhere == nil:
 			all = append(all, remedy.Unjail(v.name).Advice())
@@ -114,6 +114,7 @@ func (w *world) replaceOutdatedPod(v *validator) bool {
 	switch {
 	case !w.lacksKey(v) && v.signerKey == "" && (w.startedWithoutKey(v) || v.released != release{}):
 		v.released = release{}
+	case v.hasBrokenFlags && !hasUnknownFlag(v.cluster):
 	case !broken(&p.Spec) || next == nil || broken(&next.Spec):
 		return false
 	}
@@ -363,8 +364,11 @@ func (w *world) raiseWindow() bool {
 
 // correct corrects the settings and the template.
 func (w *world) correct() bool {
-	mistaken := w.badSettings || w.hasMistake()
+	mistaken := w.badSettings || w.hasMistake() || w.hasBrokenFlags()
 	w.badSettings = false
+	if w.hasBrokenFlags() {
+		w.putFlags(map[string]string{flagsEntry: "--pruning"})
+	}
 	if w.hasMistake() {
 		w.setSoundTemplate()
 	}

@@ -134,6 +134,9 @@ func (w *world) quorumNeeds(v *validator, up func(*validator, string) bool, assu
 
 func (w *world) stoppedByRollcall(v *validator, verb string) {
 	w.checkLastNode(v)
+	if v.endangersData() {
+		w.violate(DataKept, "Rollcall %s the pod of %s, whose claim is being deleted", verb, v.name)
+	}
 	if !w.mayPause(v) {
 		w.checkStop(v, "Rollcall "+verb)
 	}
@@ -160,6 +163,7 @@ func (w *world) controllerDeletes(v *validator) {
 
 // checkEviction blames the drain guard for an eviction that halts the chain, if the watcher runs.
 func (w *world) checkEviction(v *validator) {
+	w.checkEvictionInPlace(v)
 	// The guard learns of a validator that is silent in a ready pod at its next poll only.
 	hidden := slices.ContainsFunc(w.validators, func(other *validator) bool {
 		p := other.cluster.Pod(other.pod)

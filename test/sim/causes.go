@@ -29,8 +29,8 @@ const (
 	releasedKey    cause = "the source network has stopped the validator"
 	removedPod     cause = "the user has scaled the pod away"
 	stakedNoPod    cause = "a person has staked a validator that has no pod"
-	exposedPod     cause = "OnDelete has given the user's broken template to a lost pod"
-	keptTemplate   cause = "the user has deployed a broken template without a rollback"
+	exposedPod     cause = "a lost pod has got the user's broken ConfigMap, or under OnDelete the broken template"
+	keptTemplate   cause = "the user has deployed a broken template or ConfigMap without a rollback"
 	newValidator   cause = "a validator has joined with the user's untried template"
 	migratedData   cause = "the user has returned to a binary from before a migration"
 )

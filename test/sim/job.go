@@ -276,7 +276,7 @@ func (p *process) write(ctx context.Context, to *member, w cluster.Write, serve 
 			p.w.tracef("    %s", summarize(w.Patch))
 		}
 		onNode := w.Resource == cluster.Pods || w.Resource == cluster.StatefulSets || w.Resource == cluster.Deployments || w.Resource == cluster.ConfigMaps || w.Resource == cluster.Jobs
-		if onNode && !p.w.stopsReturnedKey(w) && !onlyMarks(to, w) && !onlyInspects(w) {
+		if onNode && !p.w.stopsReturnedKey(w) && !onlyMarks(to, w) && !onlyInspects(w) && !onlyCopies(w) {
 			p.w.checkLock(p.job, what)
 		}
 		if startsStep {

@@ -193,6 +193,7 @@ func (w *world) statefulSet(i int, t template) *appsv1.StatefulSet {
 		set.Spec.Template.Spec.TerminationGracePeriodSeconds = new(int64(60))
 	}
 	w.mountSettings(&set.Spec.Template.Spec)
+	w.mountFlags(&set.Spec.Template.Spec)
 	if w.OnDelete {
 		set.Spec.UpdateStrategy = appsv1.StatefulSetUpdateStrategy{Type: appsv1.OnDeleteStatefulSetStrategyType}
 	}
@@ -259,7 +260,11 @@ func (w *world) networkManifest(names []string) *unstructured.Unstructured {
 	w.describeSentries(n)
 	w.describeFollowers(n)
 	w.describeClusters(n)
-	n.SetAnnotations(map[string]string{"rollcall.dev/own-sync": "true"}) // a new node of the model needs no snapshot
+	annotations := map[string]string{"rollcall.dev/own-sync": "true"} // a new node of the model needs no snapshot
+	if !w.Production {
+		annotations[v1alpha1.DisposableAnnotation] = "true"
+	}
+	n.SetAnnotations(annotations)
 	return n
 }
 

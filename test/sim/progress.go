@@ -24,7 +24,7 @@ func (w *world) repairDamage() {
 		w.typeCommand(request{Action: history.Action{Kind: history.Recover}})
 		w.settle()
 	}
-	if w.Violation != nil || w.hasMistake() || w.badSettings || w.Sole {
+	if w.Violation != nil || w.hasMistake() || w.badSettings || w.hasBrokenFlags() || w.Sole {
 		return
 	}
 	if w.halted() && w.chain.Height() == w.chain.PanicHeight && !w.hasOtherDamage() {
@@ -60,7 +60,8 @@ func (w *world) hasOtherDamage() bool {
 	})
 }
 
-// mustSucceed types a command, and lets the network settle. A resync may first demand the roll of a pending template.
+// mustSucceed types a command, and lets the network settle. It may first demand that a deleted claim keeps its volume,
+// and a resync the roll of a pending template.
 func (w *world) mustSucceed(a history.Action, situation string) {
 	if w.Violation != nil {
 		return
@@ -69,7 +70,8 @@ func (w *world) mustSucceed(a history.Action, situation string) {
 	height := w.chain.Height()
 	j := w.typeCommand(request{Action: a})
 	w.await("a command does not end", func() bool { return j.ended })
-	if m := (message{Advice: step.ErrorAdvice(j.err)}); a.Kind == history.ResyncArchive && fault.HasCode(j.err, fault.Refused) && m.asksFor(remedy.FixTemplate) && w.follow(m, attempts{}) {
+	if m := (message{Advice: step.ErrorAdvice(j.err)}); fault.HasCode(j.err, fault.Refused) &&
+		(w.carryOut(m, w.keepVolume) || a.Kind == history.ResyncArchive && m.asksFor(remedy.FixTemplate) && w.follow(m, attempts{})) {
 		w.settle()
 		j = w.typeCommand(request{Action: a})
 		w.await("a command does not end", func() bool { return j.ended })
@@ -102,7 +104,7 @@ func (w *world) needsRepair() bool {
 // requestRestart restarts the weakest validator of a healthy network that can spare it, which must succeed.
 func (w *world) requestRestart() {
 	records := w.chain.Validators()
-	if w.Violation != nil || w.state() != ready || w.Sole || w.Topology != "" || w.badSettings || w.hasMistake() || w.needsRepair() ||
+	if w.Violation != nil || w.state() != ready || w.Sole || w.Topology != "" || w.badSettings || w.hasMistake() || w.hasBrokenFlags() || w.needsRepair() ||
 		w.chain.MaxMissed() < 4*int64(max(w.RestartSeconds, w.StartSeconds)) || w.SlowStop {
 		return
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/kube/configmaps"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/reconcile"
@@ -85,12 +86,12 @@ var adoptions = map[history.Setup][]adoption{}
 // maxAdoptions bounds the memory of a long run, in which most networks occur once.
 const maxAdoptions = 500
 
-type adoption struct{ network, lock cluster.Object }
+type adoption struct{ network, lock, workingFlags cluster.Object }
 
 func manifestOptions(s history.Setup) history.Setup {
 	return history.Setup{Each: s.Each, DriftRoll: s.DriftRoll, DriftReport: s.DriftReport, Unjail: s.Unjail, ByOrdinal: s.ByOrdinal, Sole: s.Sole, Witnesses: s.Witnesses,
 		Keyless: s.Keyless, Offline: s.Offline, Protected: s.Protected, Large: s.Large, Survive: s.Survive, Arriving: s.Arriving, Restores: s.Restores, NoBudget: s.NoBudget,
-		Deployments: s.Deployments, Listed: s.Listed,
+		Deployments: s.Deployments, Listed: s.Listed, Production: s.Production, MountedFlags: s.MountedFlags,
 		World: history.World{Stakes: s.Stakes, RestartSeconds: s.RestartSeconds, BlockSeconds: s.BlockSeconds, Zones: s.Zones, Sentries: s.Sentries, Clusters: s.Clusters,
 			Followers: s.Followers, SignedBlocks: s.SignedBlocks, LockSeconds: s.LockSeconds, Crowd: s.Crowd}}
 }
@@ -119,7 +120,7 @@ func Prepare(s history.Setup) error {
 		return fmt.Errorf("adopt the network: %v\n%s", w.Violation, strings.Join(w.Trace, "\n"))
 	}
 	for _, m := range w.clusters {
-		adoptions[s] = append(adoptions[s], adoption{m.Get(cluster.Networks, networkName), m.Get(cluster.Locks, networkName)})
+		adoptions[s] = append(adoptions[s], adoption{m.Get(cluster.Networks, networkName), m.Get(cluster.Locks, networkName), m.Get(cluster.ConfigMaps, configmaps.WorkingName(flagsName))})
 	}
 	return nil
 }
@@ -130,6 +131,9 @@ func (w *world) adopt() {
 		w.clusters[i].Restore(cluster.Networks, a.network)
 		if a.lock != nil { // under the policy report, no run has created it
 			w.clusters[i].Restore(cluster.Locks, a.lock)
+		}
+		if a.workingFlags != nil {
+			w.clusters[i].Restore(cluster.ConfigMaps, a.workingFlags)
 		}
 	}
 }

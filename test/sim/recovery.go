@@ -10,7 +10,6 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/test/history"
-	"github.com/rollcall-dev/rollcall/test/sim/chainmodel"
 	"github.com/rollcall-dev/rollcall/test/sim/cluster"
 )
 
@@ -51,11 +50,10 @@ func (w *world) injectDamage(a history.Action, v *validator) {
 		c.node.Failure = v.disk.Damage
 	case history.LoseVolume:
 		c.exit(exitFailure, "the volume is gone")
-		v.cluster.RecreateClaim("data-" + v.pod)
+		v.cluster.RecreateClaim(claimOf(v))
 		v.cluster.Evict(p)
-		v.lostState, v.result.ID = max(v.lostState, v.disk.Signed), ""
-		v.disk, v.diskKey = chainmodel.Disk{}, ""
-		v.current.ID, v.verifying = "", false
+		v.loseVolume()
+		v.claimState = claimState{}
 	}
 }
 

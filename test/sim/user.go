@@ -30,7 +30,10 @@ type user struct {
 	template    template
 	names       []string
 	badSettings bool
-	rotations   int
+	// flagEdits counts the edits of the mounted ConfigMap.
+	flagEdits     int
+	flagsEditedAt time.Time
+	rotations     int
 	// spares is the number of future validators whose nodes the user has installed.
 	spares int
 	// edits counts the user's actions by their subject. A command's result is compared with its

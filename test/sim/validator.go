@@ -8,6 +8,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
@@ -77,6 +78,11 @@ type validator struct {
 	// signatures counts the blocks that it has signed since its last stake or unjail.
 	signatures int
 
+	// flagsPod is the last pod that has loaded the mounted flags.
+	flagsPod       types.UID
+	hasBrokenFlags bool
+
+	claimState
 	follower
 	volume
 	blame
@@ -206,6 +212,7 @@ func (w *world) run(v *validator, p *corev1.Pod, secrets map[string]*corev1.Secr
 		return nil
 	}
 	w.loseEphemeralData(v)
+	w.loadFlags(v, p)
 	c := &container{w: w, v: v, pod: p, node: chainmodel.Node{
 		Host: v.cluster.host(p.Name), Disk: &v.disk, Version: version(&p.Spec), Mute: v.mute || behavior(&p.Spec) == staysSilent, ExitsAtUpgrade: w.ExitsAtHalt,
 		Isolated: time.Now().Before(v.isolatedUntil), Fixed: fixed(&p.Spec), Forked: forked(&p.Spec), HaltHeight: w.haltHeightOf(&p.Spec),
@@ -238,8 +245,8 @@ func (c *container) launch(private bool, fields string) {
 		c.log = fmt.Sprintf(`{"level":"INFO","msg":"node prepared","address":%q,"remoteSigner":%t,"previousSettings":%t%s}`+"\n", c.key, !private, c.fellBack, fields)
 	}
 	switch {
-	case behavior(&c.pod.Spec) == crashes, behavior(&c.pod.Spec) == crashesIn(c.v):
-		c.exit(exitFailure, "unknown flag: --no-such-flag")
+	case behavior(&c.pod.Spec) == crashes, behavior(&c.pod.Spec) == crashesIn(c.v), c.v.hasBrokenFlags:
+		c.exit(exitFailure, "unknown flag: "+unknownFlag)
 	case !c.migrate():
 		c.exit(exitFailure, "unknown database version")
 	case c.w.badSettings && !c.fellBack:

@@ -46,6 +46,7 @@ type Result struct {
 	Ready      bool               // the condition at the end
 	Missed     map[string]int     // blocks, by validator
 	Down       []string           // the followers that lack the last block
+	Stopped    []string           // the nodes whose pods were deleted
 	Conditions []metav1.Condition // at the end
 	Printed    []byte             // the plans
 	Statistics Statistics
@@ -279,6 +280,9 @@ func (w *world) install() {
 		w.must(m.Apply(cluster.Budgets, budget(), gitOps))
 		w.createSettings(m)
 	}
+	if w.MountedFlags {
+		w.putFlags(map[string]string{flagsEntry: "--pruning"})
+	}
 	w.applyManifests()
 	if !w.Each {
 		w.patch(cluster.StatefulSets, sharedSet, cluster.Options{Manager: fieldmanager.RollcallName},
@@ -323,6 +327,9 @@ func (w *world) tick() {
 
 // changed is called after every write to a cluster.
 func (w *world) changed(m *member, c cluster.Change) {
+	if c.Resource == cluster.Pods && c.New == nil {
+		w.releaseClaim(w.nodeIn(m, c.Old.GetName()))
+	}
 	switch o := c.New.(type) {
 	case *corev1.Pod:
 		w.podChanged(w.nodeIn(m, o.Name), c, o)
@@ -356,6 +363,9 @@ func (w *world) podChanged(v *validator, c cluster.Change, p *corev1.Pod) {
 	old, existed := c.Old.(*corev1.Pod)
 	if !existed {
 		w.tracef("pod %s%s is created: %s", p.Name, v.cluster.suffix(), describe(&p.Spec))
+	}
+	if existed && old.DeletionTimestamp == nil && p.DeletionTimestamp != nil {
+		w.Stopped = append(w.Stopped, v.name)
 	}
 	switch {
 	case w.isCounterpart(v): // only its key matters, which checkSoleHolder checks

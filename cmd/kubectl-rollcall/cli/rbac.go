@@ -13,8 +13,10 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/kube/configmaps"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/rbac"
+	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
 // rbacCommand returns the command "rbac". It generates the Role and the RoleBinding (together called a grant) that give Rollcall's
@@ -27,7 +29,8 @@ func (o *globalOptions) rbacCommand() *cobra.Command {
 		Long: `Prints a Role and a RoleBinding for Rollcall's ServiceAccounts. The Role names the
 network's StatefulSets, pods, Secrets and ConfigMaps. No installation file overwrites it.
 If a pod does not show where its node keeps the data, a second Role permits the inspection
-of its volumes. Only a cluster administrator can apply that Role.
+of its volumes. Only a cluster administrator can apply that Role. For an administrator,
+--apply also lets runs read Nodes, and it deletes obsolete copies of ConfigMaps.
 
 Apply it again after you add names to the network or ConfigMaps to its pods, raise
 spec.safety.maxValidators, or retire validators of a shared StatefulSet.
@@ -60,6 +63,9 @@ covers all of them.`,
 			if !apply {
 				return printGrants(cmd.OutOrStdout(), grants)
 			}
+			if err == nil { // before the Role loses the names of these copies
+				pruneCopies(cmd, configmaps.NewKeeper(session.Clients, validatorNetwork, states))
+			}
 			for i, grant := range grants {
 				err := applyGrant(cmd.Context(), cmd.OutOrStdout(), session.Clients, grant, rbac.ClustersNeedingRole(validatorNetwork))
 				if i > 0 && apierrors.IsForbidden(err) {
@@ -69,11 +75,38 @@ covers all of them.`,
 					return err
 				}
 			}
+			for _, cluster := range rbac.ClustersNeedingRole(validatorNetwork) {
+				applyNodeReader(cmd, session.Clients.ForCluster(cluster), cluster)
+			}
 			return nil
 		},
 	}
 	cmd.Flags().BoolVar(&apply, "apply", false, "apply the objects instead of printing them")
 	return cmd
+}
+
+func pruneCopies(cmd *cobra.Command, keeper *configmaps.Keeper) {
+	for _, cluster := range keeper.Clusters() {
+		deleted, err := keeper.Prune(cmd.Context(), cluster)
+		for _, duplicate := range deleted {
+			fmt.Fprintf(cmd.OutOrStdout(), "deleted the copy %s%s: %s\n", duplicate.Name, kube.ClusterSuffix(cluster), duplicate.Reason)
+		}
+		if err != nil {
+			fmt.Fprintf(cmd.ErrOrStderr(), "warning: obsolete copies of ConfigMaps may remain%s: %s\n", kube.ClusterSuffix(cluster), step.ErrorLine(err))
+		}
+	}
+}
+
+func applyNodeReader(cmd *cobra.Command, clients *kube.Clients, cluster string) {
+	if !rbac.LacksNodeReader(cmd.Context(), clients) {
+		return
+	}
+	if err := rbac.ApplyNodeReader(cmd.Context(), clients, false); err != nil {
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s%s; run this command as a cluster administrator\n", rbac.CannotReadNodes, kube.ClusterSuffix(cluster))
+		return
+	}
+	fmt.Fprintf(cmd.OutOrStdout(), "applied ClusterRole and ClusterRoleBinding %s%s, to read Nodes and PersistentVolumes\n",
+		rbac.NodeReaderName(clients.Namespace), kube.ClusterSuffix(cluster))
 }
 
 func printGrants(out io.Writer, grants []rbac.Grant) error {

@@ -43,6 +43,8 @@ type statusView struct {
 	Failures []podFailure `json:"failures,omitempty"`
 	// StaleSettings are the ConfigMaps that have changed since the chain nodes that use them were started.
 	StaleSettings []restartcheck.StaleSetting `json:"staleSettings,omitempty"`
+	// BlockedDrains are the reasons why the drain of a Kubernetes node cannot succeed until a user acts.
+	BlockedDrains []blockedDrain `json:"blockedDrains,omitempty"`
 	// Remedies are the commands that the conditions and the diagnosis suggest, with the user's connection flags.
 	Remedies []remedy.Remedy `json:"remedies,omitempty"`
 
@@ -69,8 +71,8 @@ come from the ValidatorNetwork's status. The json and yaml formats have the stor
 ValidatorNetwork in network, the first line and its state in verdict, the lock in lock, and
 the nodes' answers in live. If the nodes cannot be queried, live is absent and notLive has the
 reason. A halted chain adds diagnosis, and so does a validator whose sentries have failed.
-live.followers has the sentries and RPC nodes. remedies has the commands that the conditions
-and the diagnosis advise.`,
+live.followers has the sentries and RPC nodes. blockedDrains has why no node drain can succeed.
+remedies has the commands that the conditions and the diagnosis advise.`,
 		Example: `  kubectl rollcall status
   kubectl rollcall status -w           # until Ctrl-C
   kubectl rollcall status -o jsonpath='{.verdict.state}'
@@ -114,6 +116,7 @@ and the diagnosis advise.`,
 				}
 				if view.census != nil {
 					view.StaleSettings = session.RestartChecker(view.census.NodeStates).StaleSettings(ctx)
+					view.BlockedDrains = view.readBlockedDrains(ctx, session.RestartChecker(view.census.NodeStates))
 				}
 				view.Failures = view.readFailures(ctx, explainer)
 				if view.census == nil { // the dashboard needs fewer permissions than a census, and only one reachable chain node

@@ -9,6 +9,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/live"
+	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
 	"github.com/rollcall-dev/rollcall/internal/checkup"
 	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -59,6 +60,25 @@ func (view statusView) readFailures(ctx context.Context, explainer *workload.Exp
 	return failures
 }
 
+// blockedDrain is a reason why the drain of a Kubernetes node waits or fails.
+type blockedDrain struct {
+	Message string `json:"message"`
+	Next    string `json:"next"`
+}
+
+// readBlockedDrains needs the census. It omits an edited ConfigMap, which has its own row.
+func (view statusView) readBlockedDrains(ctx context.Context, checker restartcheck.Checker) (blocks []blockedDrain) {
+	ctx, cancel := context.WithTimeout(ctx, live.Timeout)
+	defer cancel()
+	checker.Network = view.Network
+	for _, f := range diag.AtLeast(diag.Warning, checkup.Snapshot{Checker: checker, Census: view.census}.Run(ctx, checkup.BlockedDrains)) {
+		if f.Check != diag.UntriedChange || len(view.StaleSettings) == 0 {
+			blocks = append(blocks, blockedDrain{view.caller.Render(f.Text()), view.caller.Render(f.FullAdvice())})
+		}
+	}
+	return blocks
+}
+
 // writeCauseRows prints the failures that explain the other rows, each with its repair.
 func (view statusView) writeCauseRows(w io.Writer, row func(label, text string)) {
 	view.writeDiagnosisRows(w, row)
@@ -73,6 +93,10 @@ func (view statusView) writeCauseRows(w io.Writer, row func(label, text string))
 		if !slices.ContainsFunc(stale.FailedNodes, view.hasRepairAdvice) {
 			row("", view.caller.Render(stale.Advice()))
 		}
+	}
+	for _, block := range view.BlockedDrains {
+		row("Drains", colourize(w, yellow, block.Message))
+		row("", block.Next)
 	}
 }
 

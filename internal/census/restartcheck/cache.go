@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -14,6 +15,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/kube/configmaps"
+	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
@@ -36,10 +39,10 @@ type Cache struct {
 	mutex     sync.Mutex
 	revisions map[string]*corev1.Pod // by cluster and revision name; never expires, because a revision does not change
 	objects   map[string]objectInfo  // by cluster, kind and name; expires after objectTTL
+	admitted  map[string]time.Time   // by cluster and revision name: when the API server last accepted a pod of that revision
 }
 
-// objectInfo is what is known about an object that a pod references. For a ConfigMap or a Secret, only the names of
-// the data keys are kept, and not their values.
+// objectInfo is what is known about an object that a pod references. Of a Secret, only the names of the data keys are kept.
 type objectInfo struct {
 	readAt             time.Time
 	missing, forbidden bool
@@ -51,6 +54,14 @@ type objectInfo struct {
 	mayRelocateData bool
 	// namesDoubleSignSetting is true for a ConfigMap that has the text double_sign_check_height.
 	namesDoubleSignSetting bool
+	// The entries of a ConfigMap other than a genesis, the hosts of the peers in them, and the digest of its content.
+	texts         map[string]string
+	peerHosts     []string
+	digest        string
+	hasController bool
+	// isTerminating is true for a claim that is being deleted, and volume is its PersistentVolume.
+	isTerminating bool
+	volume        string
 }
 
 // load reads from one of the cache's maps while holding the mutex.
@@ -91,17 +102,20 @@ func (c Checker) PodFromRevision(ctx context.Context, ordinal int, revision stri
 }
 
 func (c Checker) referencedObject(ctx context.Context, ordinal int, ref workload.Reference) (objectInfo, error) {
-	cluster := c.NodeStates.ByOrdinal[ordinal].Cluster
-	key := cluster + "/" + ref.String()
-	if info, found := load(c.Cache, &c.Cache.objects, key); found && time.Since(info.readAt) < objectTTL {
+	if info, found := load(c.Cache, &c.Cache.objects, c.NodeStates.ByOrdinal[ordinal].Cluster+"/"+ref.String()); found && time.Since(info.readAt) < objectTTL {
 		return info, nil
 	}
+	return c.readReferencedObject(ctx, ordinal, ref)
+}
+
+func (c Checker) readReferencedObject(ctx context.Context, ordinal int, ref workload.Reference) (objectInfo, error) {
+	cluster := c.NodeStates.ByOrdinal[ordinal].Cluster
 	info, err := readObject(ctx, c.Clients.ForCluster(cluster), ref)
 	info.readAt, info.missing, info.forbidden = time.Now(), apierrors.IsNotFound(err), apierrors.IsForbidden(err)
 	if err != nil && !info.missing && !info.forbidden {
 		return info, kube.WrapAPIError(err, "get", strings.ToLower(ref.Kind)+"s", c.Clients.Namespace, ref.Name)
 	}
-	store(c.Cache, &c.Cache.objects, key, info)
+	store(c.Cache, &c.Cache.objects, cluster+"/"+ref.String(), info)
 	return info, nil
 }
 
@@ -112,15 +126,7 @@ func readObject(ctx context.Context, clients *kube.Clients, ref workload.Referen
 		if err != nil {
 			return objectInfo{}, err
 		}
-		info := objectInfo{keys: slices.AppendSeq(slices.Collect(maps.Keys(configMap.Data)), maps.Keys(configMap.BinaryData))}
-		for name, text := range configMap.Data {
-			if len(text) <= maxSettingsSize {
-				entry := name + "\n" + text // a file, or a variable whose name is the setting
-				info.mayRelocateData = info.mayRelocateData || dataRelocationPattern.MatchString(defaultLocationPattern.ReplaceAllString(entry, ""))
-				info.namesDoubleSignSetting = info.namesDoubleSignSetting || doubleSignSettingName.MatchString(entry)
-			}
-		}
-		return info, nil
+		return describeConfigMap(configMap), nil
 	case workload.KindSecret:
 		secret, err := api.Secrets(clients.Namespace).Get(ctx, ref.Name, options)
 		if err != nil {
@@ -128,9 +134,43 @@ func readObject(ctx context.Context, clients *kube.Clients, ref workload.Referen
 		}
 		return objectInfo{keys: slices.Collect(maps.Keys(secret.Data)), generatedFor: secret.Annotations[roster.CandidateAnnotation]}, nil
 	case workload.KindClaim:
-		_, err = api.PersistentVolumeClaims(clients.Namespace).Get(ctx, ref.Name, options)
+		claim, err := api.PersistentVolumeClaims(clients.Namespace).Get(ctx, ref.Name, options)
+		if err != nil {
+			return objectInfo{}, err
+		}
+		return objectInfo{isTerminating: claim.DeletionTimestamp != nil, volume: claim.Spec.VolumeName}, nil
+	case workload.KindService:
+		_, err = api.Services(clients.Namespace).Get(ctx, ref.Name, options)
 	case workload.KindServiceAccount:
 		_, err = api.ServiceAccounts(clients.Namespace).Get(ctx, ref.Name, options)
 	}
 	return objectInfo{}, err
+}
+
+func describeConfigMap(configMap *corev1.ConfigMap) objectInfo {
+	info := objectInfo{
+		keys:  slices.AppendSeq(slices.Collect(maps.Keys(configMap.Data)), maps.Keys(configMap.BinaryData)),
+		texts: map[string]string{}, digest: configmaps.Digest(configMap), hasController: metav1.GetControllerOfNoCopy(configMap) != nil,
+	}
+	for _, name := range slices.Sorted(maps.Keys(configMap.Data)) {
+		text := configMap.Data[name]
+		if len(text) > maxSettingsSize {
+			continue
+		}
+		entry := name + "\n" + text // a file, or a variable whose name is the setting
+		info.mayRelocateData = info.mayRelocateData || dataRelocationPattern.MatchString(defaultLocationPattern.ReplaceAllString(entry, ""))
+		info.namesDoubleSignSetting = info.namesDoubleSignSetting || doubleSignSettingName.MatchString(entry)
+		if !strings.Contains(name, "genesis") || path.Ext(name) != ".json" { // the memos of a genesis look like peers
+			info.texts[name], info.peerHosts = text, append(info.peerHosts, hazard.PeerHosts(text)...)
+		}
+	}
+	return info
+}
+
+// Forget makes the next check read the referenced objects again.
+func (c *Cache) Forget() {
+	c.mutex.Lock()
+	defer c.mutex.Unlock()
+	clear(c.objects)
+	clear(c.admitted)
 }

@@ -113,11 +113,16 @@ func (in *checkInput) checkDataSurvives(ctx context.Context) (diag.Finding, erro
 	if inspected := in.checkInspections(locations.from); result.Severity != diag.Failed && inspected.Severity != diag.OK {
 		result = inspected
 	}
-	if result.Severity != diag.OK && IsDataLossAccepted(in.Network, in.NodeStates.Layout.Name(in.Ordinal)) {
-		return diag.Finding{Severity: diag.Warning, Message: result.Message + "; the annotation " + AcceptDataLossAnnotation + " accepts a loss",
-			Advice: remedy.Text("remove the annotation after the restart")}, nil
+	return in.unlessDataLossAccepted(result), nil
+}
+
+// unlessDataLossAccepted turns a finding into a warning if a user has accepted that the node loses its data.
+func (in *checkInput) unlessDataLossAccepted(result diag.Finding) diag.Finding {
+	if result.Severity == diag.OK || !IsDataLossAccepted(in.Network, in.NodeStates.Layout.Name(in.Ordinal)) {
+		return result
 	}
-	return result, nil
+	return diag.Finding{Severity: diag.Warning, Message: result.Message + "; the annotation " + AcceptDataLossAnnotation + " accepts a loss",
+		Advice: remedy.Text("remove the annotation after the restart")}
 }
 
 func (in *checkInput) storageOfRunningPod(ctx context.Context) (storage, error) {

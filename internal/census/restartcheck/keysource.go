@@ -33,7 +33,7 @@ func (in *checkInput) findReplacementKeySource(ctx context.Context, previous, ne
 	if secret, err := in.findReplacementKeySecret(ctx, previous, next); secret != "" || err != nil {
 		return secret, err
 	}
-	for _, volume := range in.withMountedVolumesOnly(next.Spec).Volumes {
+	for _, volume := range withMountedVolumesOnly(next.Spec, in.nodeState.VolumeClaimNames).Volumes {
 		existed := slices.ContainsFunc(previous.Spec.Volumes, func(old corev1.Volume) bool { return equality.Semantic.DeepEqual(old, volume) })
 		writable, _ := classifyVolume(next, nil, volume.Name)
 		if !existed &&

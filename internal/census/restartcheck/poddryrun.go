@@ -4,6 +4,7 @@ import (
 	"context"
 	"regexp"
 	"strings"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -32,6 +33,11 @@ func (in *checkInput) checkPodAdmission(ctx context.Context) (diag.Finding, erro
 	if in.Network.Annotations[skipAdmissionAnnotation] == "true" {
 		return diag.Finding{Severity: diag.Unknown, Message: "not checked because of the annotation " + skipAdmissionAnnotation}, nil
 	}
+	// Any pod may be evicted, so all of them are checked at once. One dry run serves the pods of a revision.
+	key := in.nodeState.Cluster + "/" + in.Revision
+	if at, _ := load(in.Cache, &in.Cache.admitted, key); in.IsEviction && time.Since(at) < objectTTL {
+		return diag.Finding{}, nil
+	}
 	template, err := in.PodFromRevision(ctx, in.Ordinal, in.Revision)
 	if err != nil {
 		return diag.Finding{}, err
@@ -39,6 +45,7 @@ func (in *checkInput) checkPodAdmission(ctx context.Context) (diag.Finding, erro
 	if dryRunErr := workload.DryRunReplacementPod(ctx, in.Clients, in.NodeStates, in.Ordinal, template, in.Image); dryRunErr != nil {
 		return in.classifyDryRunError(ctx, dryRunErr), nil
 	}
+	store(in.Cache, &in.Cache.admitted, key, time.Now())
 	return diag.Finding{}, nil
 }
 
@@ -59,7 +66,7 @@ func (in *checkInput) classifyDryRunError(ctx context.Context, dryRunErr error) 
 		if fitsAfterDeletion(oldPod, parseQuantities(quota[1]), parseQuantities(quota[2]), parseQuantities(quota[3])) {
 			return diag.Finding{}
 		}
-	case isAdmissionRejection(dryRunErr):
+	case kube.IsAdmissionDenial(dryRunErr):
 		advice = remedy.New("%s; if the rule exempts the workload's controller, annotate the ValidatorNetwork with %s=true",
 			advice, skipAdmissionAnnotation)
 	case apierrors.IsForbidden(dryRunErr):
@@ -68,14 +75,6 @@ func (in *checkInput) classifyDryRunError(ctx context.Context, dryRunErr error) 
 		return notChecked(dryRunErr)
 	}
 	return diag.Finding{Severity: diag.Failed, Message: "the API server would refuse its new pod: " + text, Advice: advice}
-}
-
-// isAdmissionRejection reports whether an error comes from validation or admission control. It also matches the text,
-// because a webhook chooses its own status code.
-func isAdmissionRejection(err error) bool {
-	text := err.Error()
-	return apierrors.IsInvalid(err) || apierrors.IsForbidden(err) && !kube.AdmissionAdvice(text).IsEmpty() ||
-		strings.Contains(text, "denied the request") || strings.Contains(text, "failed calling webhook")
 }
 
 // exceededQuotaPattern matches the message of the ResourceQuota admission plugin. The message is parsed because

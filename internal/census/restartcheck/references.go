@@ -6,9 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	corev1 "k8s.io/api/core/v1"
-
 	"github.com/rollcall-dev/rollcall/internal/diag"
+	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
@@ -42,17 +41,16 @@ func (in *checkInput) checkReferences(ctx context.Context) (diag.Finding, error)
 	return diag.Finding{}, nil
 }
 
-// findMissingReference describes the first missing object or data key that a revision requires. It also lists the
+// findMissingReference describes the first missing object or data key that a revision needs. It also lists the
 // objects that it has no permission to read.
 func (in *checkInput) findMissingReference(ctx context.Context, revision string) (missing string, unreadable []string, _ error) {
-	pod, err := in.PodFromRevision(ctx, in.Ordinal, revision)
+	needs, err := in.NeedsOf(ctx, in.Ordinal, revision)
 	if err != nil {
 		return "", nil, err
 	}
-	for _, ref := range workload.References(in.withMountedVolumesOnly(pod.Spec)) {
-		// A PersistentVolumeClaim of the running revision must exist, because Kubernetes keeps a claim while a pod
-		// uses it.
-		if ref.Optional || ref.Kind == workload.KindClaim && revision == in.nodeState.PodRevision {
+	for _, ref := range needs.Objects {
+		// A claim of the running pod exists, because Kubernetes keeps a claim while a pod uses it. See checkClaimDeletion.
+		if ref.Optional || slices.ContainsFunc(runningClaims(in.nodeState), func(claim workload.Reference) bool { return claim.String() == ref.String() }) {
 			continue
 		}
 		info, err := in.referencedObject(ctx, in.Ordinal, ref)
@@ -64,6 +62,8 @@ func (in *checkInput) findMissingReference(ctx context.Context, revision string)
 			unreadable = append(unreadable, ref.String())
 		case info.missing:
 			return ref.String() + " does not exist", nil, nil
+		case info.isTerminating:
+			return ref.String() + " is being deleted", nil, nil
 		case missingKeyIndex >= 0:
 			return ref.String() + " has no key " + ref.Keys[missingKeyIndex], nil, nil
 		}
@@ -72,17 +72,21 @@ func (in *checkInput) findMissingReference(ctx context.Context, revision string)
 	return "", slices.Compact(unreadable), nil
 }
 
-// withMountedVolumesOnly returns the pod spec without the volumes that the kubelet does not set up: volumes that no
-// container mounts, and volumes that a StatefulSet's claim template replaces.
-func (in *checkInput) withMountedVolumesOnly(pod corev1.PodSpec) *corev1.PodSpec {
-	used := map[string]bool{}
-	for _, c := range slices.Concat(pod.InitContainers, pod.Containers) {
-		for _, m := range c.VolumeMounts {
-			used[m.Name] = !slices.Contains(in.nodeState.VolumeClaimNames, m.Name)
-		}
+// checkPeerServices checks that the new pod could dial a peer. A running node keeps its connections after their Services are gone.
+func (in *checkInput) checkPeerServices(ctx context.Context) (diag.Finding, error) {
+	needs, err := in.NeedsOf(ctx, in.Ordinal, in.Revision)
+	if err != nil || needs.HasOtherPeers || len(needs.PeerServices) == 0 || len(in.NodeStates.Pods()) < 2 {
+		return diag.Finding{}, err
 	}
-	pod.Volumes = slices.DeleteFunc(slices.Clone(pod.Volumes), func(v corev1.Volume) bool { return !used[v.Name] })
-	return &pod
+	var names []string
+	for _, service := range needs.PeerServices {
+		if info, err := in.referencedObject(ctx, in.Ordinal, service); err != nil || !info.missing {
+			return diag.Finding{}, err
+		}
+		names = append(names, service.Name)
+	}
+	return diag.Finding{Severity: diag.Failed, Message: "a new pod could reach no peer, because Service " + fault.JoinNames(names) + " does not exist",
+		Advice: remedy.New("restore it or %s, then %s", remedy.AddPeers.WithText("correct p2p.persistent_peers"), remedy.RunCommandAgain)}, nil
 }
 
 // checkRollback checks that the node could return to its previous revision if the new revision fails.

@@ -1,8 +1,8 @@
 // Package restartcheck decides whether a chain node would start again after the deletion of its pod. A node is
 // identified by its ordinal, its number in the network.
 //
-// The package has one list of named checks. Every restart, dry run and diagnostic command uses that list, so they
-// cannot disagree. Whether the chain can continue without the node is a separate question, which package plan
+// The package has one list of named checks. Every restart, the drain guard, and every dry run and diagnostic command use that list, so
+// they cannot disagree. Whether the chain can continue without the node is a separate question, which package plan
 // decides.
 package restartcheck
 
@@ -29,19 +29,33 @@ var checks = []struct {
 	// refuses is true if a failure of the check prevents the restart, and false if the check only warns.
 	refuses bool
 }{
+	{diag.ClaimDeletion, (*checkInput).checkClaimDeletion, "", true},
+	{diag.StartScript, (*checkInput).checkStartScript, "", true},
 	{diag.DataDirectory, (*checkInput).checkDataSurvives, "the chain data outlives the pods", true},
 	{diag.PodReplacement, (*checkInput).checkPodReplacement, "", true},
 	{diag.WorkloadOwner, (*checkInput).checkWorkloadOwner, "no operator controls the StatefulSets", true},
 	{diag.References, (*checkInput).checkReferences, "the objects that new pods need exist", true},
+	{diag.PeerServices, (*checkInput).checkPeerServices, "", true},
 	{diag.KeyMount, (*checkInput).checkKeyMount, "", true},
 	{diag.Scheduling, (*checkInput).checkScheduling, "a Kubernetes node would accept each new pod", true},
 	{diag.PodCreation, (*checkInput).checkPodAdmission, "", true},
 	{diag.Rollback, (*checkInput).checkRollback, "nothing prevents a rollback", true},
+	{diag.UntriedChange, (*checkInput).checkNothingUntried, "", true},
 	{diag.LivenessProbe, (*checkInput).checkLivenessProbe, "no probe would interrupt a migration", false},
 	{diag.VolumeOwnership, (*checkInput).checkVolumeOwnership, "", false},
 	{diag.PullPolicy, (*checkInput).checkPullPolicy, "", false},
 	{diag.UnguardedRestarts, (*checkInput).checkUnguardedRestarts, "", false},
 	{diag.ImageDigests, (*checkInput).checkImageDigests, "nodes with the same image have the same digest", false},
+}
+
+// RefusingChecks returns the checks that can prevent a stop.
+func RefusingChecks() (names []diag.Check) {
+	for _, check := range checks {
+		if check.refuses {
+			names = append(names, check.name)
+		}
+	}
+	return names
 }
 
 // ReasonInspectionDue means that an inspection of the pod's volumes may change the finding.
@@ -52,9 +66,19 @@ func Refusal(f diag.Finding, action string) error {
 	if f.Severity != diag.Failed {
 		return nil
 	}
-	return fault.New(fault.Refused, "%s is not %s, because the check %q has failed", f.Subject(), action, f.Check).
-		Because("%s", f.Message).WithAdvice("%s", f.Advice)
+	return &RefusalError{f, fault.New(fault.Refused, "%s is not %s, because the check %q has failed", f.Subject(), action, f.Check).
+		Because("%s", f.Message).WithAdvice("%s", f.Advice)}
 }
+
+// RefusalError is a refusal with the finding on which it rests.
+type RefusalError struct {
+	Finding diag.Finding
+	err     error
+}
+
+func (e *RefusalError) Error() string { return e.err.Error() }
+
+func (e *RefusalError) Unwrap() error { return e.err }
 
 // Restart is the replacement of one node's pod.
 type Restart struct {
@@ -69,6 +93,10 @@ type Restart struct {
 	EditsWorkload bool
 	// OnlyStops is true if no next pod matters. It is only for diag.DataDirectory, which then checks what the deletion would erase.
 	OnlyStops bool
+	// IsEviction is true if Kubernetes replaces the pod, so that no run watches the new pod or rolls it back.
+	IsEviction bool
+	// KeepsSettings is true if the operation could not undo an edited ConfigMap, and so must not deploy one.
+	KeepsSettings bool
 	// SkippedChecks lists the checks whose results do not matter to the operation.
 	SkippedChecks []diag.Check
 }
@@ -80,12 +108,18 @@ func (r Restart) action() string {
 	return "restarted"
 }
 
+// EvictionOf returns the restart that the eviction of a node's pod causes.
+func EvictionOf(nodeStates *workload.NodeStates, ordinal int) Restart {
+	// A drain cordons the Kubernetes node itself, and a pod with a local volume returns when the drain has ended.
+	return Restart{Ordinal: ordinal, Revision: nodeStates.ByOrdinal[ordinal].NextPodRevision, IsEviction: true, SkippedChecks: []diag.Check{diag.Scheduling}}
+}
+
 // PossibleRestarts returns the restarts that can happen without another edit of the workloads. A node has up to two:
 // Kubernetes may recreate a lost pod, or Rollcall may deploy a pod template that the pod does not run yet.
 func PossibleRestarts(nodeStates *workload.NodeStates, ordinals roster.Ordinals) (all []Restart) {
 	for _, ordinal := range ordinals {
 		node := nodeStates.ByOrdinal[ordinal]
-		all = append(all, Restart{Ordinal: ordinal, Revision: node.NextPodRevision})
+		all = append(all, Restart{Ordinal: ordinal, Revision: node.NextPodRevision, IsEviction: true})
 		if node.NextPodRevision != node.TemplateRevision {
 			all = append(all, Restart{Ordinal: ordinal, Revision: node.TemplateRevision})
 		}
@@ -129,11 +163,10 @@ func (c Checker) RequireRestartable(ctx context.Context, restarts ...Restart) er
 	return nil
 }
 
-// Check runs one check. A node that Rollcall only monitors passes every check, because Rollcall never deletes its
-// pod.
+// Check runs one check. A node that Rollcall only monitors has no pod template, so only its claims are checked.
 func (c Checker) Check(ctx context.Context, name diag.Check, restart Restart) (result diag.Finding, err error) {
 	for _, check := range checks {
-		if check.name == name && c.appliesTo(restart) && !slices.Contains(restart.SkippedChecks, name) {
+		if check.name == name && (c.appliesTo(restart) || name == diag.ClaimDeletion) && !slices.Contains(restart.SkippedChecks, name) {
 			result, err = check.run(&checkInput{c, restart, c.NodeStates.ByOrdinal[restart.Ordinal]}, ctx)
 		}
 	}
@@ -156,9 +189,7 @@ func notChecked(err error) diag.Finding {
 // Report runs all checks. Nodes with the same problem share one finding. A check that every node has passed yields one
 // finding with the severity OK, or none if the check has no message for that case.
 func (c Checker) Report(ctx context.Context, restarts []Restart) (all []diag.Finding) {
-	if !slices.ContainsFunc(restarts, c.appliesTo) {
-		return nil
-	}
+	hasTemplates := slices.ContainsFunc(restarts, c.appliesTo)
 	c.images = c.runningImages()
 	for _, check := range checks {
 		indexByMessage := map[string]int{}
@@ -175,7 +206,7 @@ func (c Checker) Report(ctx context.Context, restarts []Restart) (all []diag.Fin
 				indexByMessage[result.Message], all = len(all), append(all, result)
 			}
 		}
-		if len(indexByMessage) == 0 && check.passed != "" {
+		if len(indexByMessage) == 0 && check.passed != "" && hasTemplates {
 			all = append(all, diag.Finding{Check: check.name, Message: check.passed})
 		}
 	}

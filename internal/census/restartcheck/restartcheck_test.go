@@ -33,7 +33,7 @@ func podWith(t *testing.T, fields string) *corev1.Pod {
 	}
 	pod := &corev1.Pod{}
 	require.NoError(t, yaml.UnmarshalStrict([]byte(`{nodeName: worker, containers: [{name: node, `+fields+`}], volumes: [
-    {name: scratch, emptyDir: {}}, {name: host, hostPath: {path: /srv}}, {name: gone, configMap: {name: gone}},
+    {name: scratch, emptyDir: {}}, {name: host, hostPath: {path: /srv}}, {name: gone, configMap: {name: gone}}, {name: settings, configMap: {name: chain-settings}},
     {name: optional, secret: {secretName: gone, optional: true}}, {name: claim, persistentVolumeClaim: {claimName: gone}}]}`), &pod.Spec))
 	return pod
 }

@@ -59,7 +59,7 @@ func (in *checkInput) checkScheduling(ctx context.Context) (diag.Finding, error)
 		})
 	switch {
 	case apierrors.IsForbidden(err):
-		return diag.Finding{Severity: diag.Unknown, Message: "not checked without the optional permission to read Nodes and PersistentVolumes"}, nil
+		return diag.Finding{Severity: diag.Unknown, Message: "not checked without the permission to read Nodes and PersistentVolumes"}, nil
 	case apierrors.IsNotFound(err), fault.HasCode(err, fault.Config):
 		return notChecked(err), nil
 	case err != nil:

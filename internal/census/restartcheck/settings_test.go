@@ -14,6 +14,8 @@ import (
 	"k8s.io/client-go/rest"
 	clienttesting "k8s.io/client-go/testing"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/kube/configmaps"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 )
@@ -34,7 +36,7 @@ func (r fakeNodeResponse) Stream(context.Context) (io.ReadCloser, error) {
 
 func TestOnlyAnEditOfTheNodeSettingsNeedsARoll(t *testing.T) {
 	t.Parallel()
-	const container = "command: [rollcall-node], volumeMounts: [{name: gone, mountPath: /settings}]"
+	const container = "command: [rollcall-node], volumeMounts: [{name: settings, mountPath: /settings}]"
 	atStart := map[string]string{"app.toml": "a = 1", "genesis.yaml": "staking: {}", nodeapi.SyncModeEntry: "fastest", nodeapi.PeerEntry("v-4"): "id@host:1"}
 	reported := fakeNodeResponse(nodeapi.SettingsDigest(atStart))
 	for name, scene := range map[string]struct {
@@ -47,17 +49,17 @@ func TestOnlyAnEditOfTheNodeSettingsNeedsARoll(t *testing.T) {
 		"app.toml":                    {map[string]string{"app.toml": "a = 2"}, reported, true},
 		"app.toml and genesis.yaml":   {map[string]string{"app.toml": "a = 2", "genesis.yaml": "gov: {}"}, reported, true},
 		"a file that a setting names": {map[string]string{"oracle.json": "{}"}, reported, true},
-		"a node that does not report": {map[string]string{"genesis.yaml": "gov: {}"}, "", true},
+		"a node that does not report": {map[string]string{"app.toml": "a = 2"}, "", true},
+		"it needs no restart either":  {map[string]string{"genesis.yaml": "gov: {}"}, "", false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c, client := checkerOf(t, container, container)
 			for _, unit := range c.NodeStates.ByOrdinal {
-				running := &corev1.ContainerStateRunning{StartedAt: metav1.Unix(100, 0)}
-				unit.Pod.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: "node", State: corev1.ContainerState{Running: running}}}
+				unit.Pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
 			}
-			edit := metav1.ManagedFieldsEntry{Manager: "kubectl", Time: new(metav1.Unix(200, 0)), FieldsV1: metav1.NewFieldsV1(`{"f:data":{"f:app.toml":{}}}`)}
-			settings := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "gone", ManagedFields: []metav1.ManagedFieldsEntry{edit}}, Data: maps.Clone(atStart)}
+			settings := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: nodeapi.SettingsConfigMap}, Data: maps.Clone(atStart)}
+			c.Network.Status.ConfigMaps = []v1alpha1.ConfigMapStatus{{Name: settings.Name, Contents: configmaps.Contents{{Digest: configmaps.Digest(settings)}}}}
 			maps.Copy(settings.Data, scene.edit)
 			require.NoError(t, client.Tracker().Add(settings))
 			client.PrependProxyReactor("pods", func(clienttesting.Action) (bool, rest.ResponseWrapper, error) { return true, scene.response, nil })
@@ -68,14 +70,14 @@ func TestOnlyAnEditOfTheNodeSettingsNeedsARoll(t *testing.T) {
 
 func TestSettingsWithWhichANodeHasFailedAreNotSpread(t *testing.T) {
 	t.Parallel()
-	const container = "command: [rollcall-node], volumeMounts: [{name: gone, mountPath: /settings}]"
+	const container = "command: [rollcall-node], volumeMounts: [{name: settings, mountPath: /settings}]"
 	for name, scene := range map[string]struct {
 		exitCode, exitedAt int
 		ready              corev1.ConditionStatus
 		message, advice    string
 	}{
-		"it crashes":                {1, 300, corev1.ConditionFalse, "failed with the last change of ConfigMap gone: Error: unknown flag", "fix or revert ConfigMap gone"},
-		"it has fallen back":        {nodeapi.ExitCodeBadSettings, 300, corev1.ConditionTrue, "returned to the previous settings", "fix or revert ConfigMap gone"},
+		"it crashes":                {1, 300, corev1.ConditionFalse, "failed with the last change of ConfigMap chain-settings: Error: unknown flag", "fix or revert ConfigMap chain-settings"},
+		"it has fallen back":        {nodeapi.ExitCodeBadSettings, 300, corev1.ConditionTrue, "returned to the previous settings", "fix or revert ConfigMap chain-settings"},
 		"it failed before the edit": {nodeapi.ExitCodeBadSettings, 150, corev1.ConditionTrue, "may run older settings", "run: kubectl rollcall roll"},
 	} {
 		c, client := checkerOf(t, container, container)
@@ -88,9 +90,11 @@ func TestSettingsWithWhichANodeHasFailedAreNotSpread(t *testing.T) {
 			ExitCode: int32(scene.exitCode), FinishedAt: metav1.Unix(int64(scene.exitedAt), 0), Message: "Error: unknown flag",
 		}
 		c.NodeStates.ByOrdinal = map[int]workload.NodeState{0: healthy, 1: failed}
-		edit := metav1.ManagedFieldsEntry{Manager: "kubectl", Time: new(metav1.Unix(200, 0)), FieldsV1: metav1.NewFieldsV1(`{"f:data":{"f:app.toml":{}}}`)}
-		settings := &corev1.ConfigMap{Data: map[string]string{"app.toml": "a = 2"}}
-		settings.Name, settings.ManagedFields = "gone", []metav1.ManagedFieldsEntry{edit}
+		failed.Pod.CreationTimestamp = metav1.Unix(int64(scene.exitedAt), 0)
+		settings := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: nodeapi.SettingsConfigMap}, Data: map[string]string{"app.toml": "a = 2"}}
+		c.Network.Status.ConfigMaps = []v1alpha1.ConfigMapStatus{{Name: settings.Name, Contents: configmaps.Contents{
+			{Digest: configmaps.Digest(settings), After: new(metav1.Unix(200, 0))}, {Digest: "earlier"},
+		}}}
 		require.NoError(t, client.Tracker().Add(settings))
 		client.PrependProxyReactor("pods", func(clienttesting.Action) (bool, rest.ResponseWrapper, error) { return true, fakeNodeResponse(""), nil })
 

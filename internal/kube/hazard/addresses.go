@@ -56,7 +56,7 @@ func (s *search) checkPeerAddresses(ctx context.Context) {
 			port, remedy.Roll(), strings.Join(statefulSetPods, " "), expose)
 	}
 	areOrMayBe := "are"
-	if !slices.ContainsFunc(s.serviceNames(host), func(name string) bool { return s.service(name) != nil }) {
+	if !slices.ContainsFunc(ServiceNames(host, s.clients.Namespace), func(name string) bool { return s.service(name) != nil }) {
 		areOrMayBe, advice = "may be", remedy.New("its Service could not be read, so check that with: %s", remedy.Doctor())
 	}
 	s.add(diag.Finding{Check: diag.PeerAddresses, Advice: advice, Message: fmt.Sprintf(
@@ -69,7 +69,7 @@ func (s *search) checkPeerAddresses(ctx context.Context) {
 func (s *search) findPeerWithPodAddress(sources []settingSource) (host, port string) {
 	for _, candidate := range sources {
 		for _, match := range peerAddress.FindAllStringSubmatch(candidate.text, -1) {
-			if slices.ContainsFunc(s.serviceNames(match[1]), s.isHeadless) {
+			if slices.ContainsFunc(ServiceNames(match[1], s.clients.Namespace), s.isHeadless) {
 				return match[1], match[2]
 			}
 		}
@@ -77,12 +77,22 @@ func (s *search) findPeerWithPodAddress(sources []settingSource) (host, port str
 	return "", ""
 }
 
-// serviceNames returns the parts of a host name that could be the name of a Service in this namespace. A host name has
+// PeerHosts returns the hosts of the peer addresses in a node's settings.
+func PeerHosts(settings string) (hosts []string) {
+	for _, match := range peerAddress.FindAllStringSubmatch(withoutComments(settings), -1) {
+		if match[1] != "sha256" { // the digest of an image
+			hosts = append(hosts, match[1])
+		}
+	}
+	return hosts
+}
+
+// ServiceNames returns the parts of a host name that could be the name of a Service in a namespace. A host name has
 // the form SERVICE or POD.SERVICE, optionally followed by the namespace and the cluster's domain.
-func (s *search) serviceNames(host string) (names []string) {
+func ServiceNames(host, namespace string) (names []string) {
 	labels := strings.Split(host, ".")
 	for i, name := range labels[:min(2, len(labels))] {
-		if rest := labels[i+1:]; len(rest) == 0 || rest[0] == s.clients.Namespace || strings.HasPrefix(rest[0], "$") {
+		if rest := labels[i+1:]; len(rest) == 0 || rest[0] == namespace || strings.HasPrefix(rest[0], "$") {
 			names = append(names, name)
 		}
 	}
@@ -113,7 +123,7 @@ func (s *search) checkRPCServices() {
 		if err != nil {
 			continue
 		}
-		for _, name := range s.serviceNames(rpcURL.Hostname()) {
+		for _, name := range ServiceNames(rpcURL.Hostname(), s.clients.Namespace) {
 			if service := s.service(name); service != nil {
 				if len(service.Spec.Selector) > 0 && !service.Spec.PublishNotReadyAddresses {
 					s.add(OmitsUnreadyPodsFinding(service))

@@ -11,6 +11,12 @@ import (
 
 // HomeFlag returns the value of the last --home flag in some commands. It is empty unless it is a known, absolute path.
 func HomeFlag(commands ...[]string) (home string, found bool) {
+	home, found = HomeArgument(commands...)
+	return KnownPath(home), found
+}
+
+// HomeArgument is like HomeFlag, but also returns a relative path, or one with an unknown variable.
+func HomeArgument(commands ...[]string) (home string, found bool) {
 	for _, words := range commands {
 		for i, word := range words {
 			switch name, value, hasValue := strings.Cut(word, "="); {
@@ -22,7 +28,7 @@ func HomeFlag(commands ...[]string) (home string, found bool) {
 			}
 		}
 	}
-	return KnownPath(home), found
+	return home, found
 }
 
 // KnownPath returns a path of package script in its shortest form; empty if it is relative, or has an unknown part.

@@ -26,6 +26,12 @@ func (g Guard) forCluster(cluster string) Guard {
 	return g
 }
 
+// forBudget returns a copy of the guard that acts on a budget which visitAllClusters has returned.
+func (g Guard) forBudget(b *budgetState) Guard {
+	g.coverage = b.coverage
+	return g.forCluster(b.original.Cluster)
+}
+
 // visitor reads or writes the named budget, in the cluster on which g acts.
 type visitor func(g Guard, name string) (*budgetState, error)
 
@@ -56,6 +62,7 @@ func (g Guard) visitOneCluster(ctx context.Context, maintain bool, visitBudget v
 	if err != nil {
 		return nil, []error{err}
 	}
+	g.coverage = coverage
 	note := func(err error) {
 		if err != nil && !errors.Is(err, errMissing) {
 			errs = append(errs, err)

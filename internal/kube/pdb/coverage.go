@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -42,10 +43,17 @@ const (
 
 // podInfo is what a budget depends on.
 type podInfo struct {
+	name   string
 	labels labels.Set
 	role   role
 	owner  roster.Workload
+	// isReady is false for a terminating pod.
+	isReady, isRetired bool
 }
+
+// isLeftBehind reports whether the pod of a retired validator does not work, as after the deletion of its keys. A shared StatefulSet
+// keeps such a pod, which would use up a budget for good.
+func (p podInfo) isLeftBehind() bool { return p.isRetired && !p.isReady }
 
 // ReadCoverage lists the budgets and the pods in the cluster of clients.
 func ReadCoverage(ctx context.Context, clients *kube.Clients, vnet *v1alpha1.ValidatorNetwork) (*Coverage, error) {
@@ -54,10 +62,15 @@ func ReadCoverage(ctx context.Context, clients *kube.Clients, vnet *v1alpha1.Val
 		return nil, kube.WrapAPIError(err, "list", "poddisruptionbudgets.policy", clients.Namespace, "")
 	}
 	c := &Coverage{clients: clients, network: vnet, budgets: list.Items}
-	roleOf := rolesIn(roster.LayoutOf(vnet))
+	layout := roster.LayoutOf(vnet)
+	roleOf, retired := rolesIn(layout), map[string]bool{}
+	for _, name := range layout.ListedRetiredNames() {
+		ordinal, _ := layout.Ordinal(name)
+		retired[layout.PodName(ordinal)] = true
+	}
 	err = workload.EachPod(ctx, clients, "", func(pod *corev1.Pod) {
 		if phase := pod.Status.Phase; phase != corev1.PodSucceeded && phase != corev1.PodFailed {
-			c.pods = append(c.pods, podInfo{pod.Labels, roleOf(pod), workload.OwnerOf(pod)})
+			c.pods = append(c.pods, podInfo{pod.Name, pod.Labels, roleOf(pod), workload.OwnerOf(pod), workload.IsReady(pod), retired[pod.Name]})
 		}
 	})
 	if err != nil {
@@ -104,7 +117,7 @@ func (c *Coverage) classify(budget *policyv1.PodDisruptionBudget) {
 			coversNetwork, coversOthers = coversNetwork || pod.role != "", coversOthers || pod.role == ""
 		}
 	}
-	closure, _ := readClosure(budget) // the guard reports an unreadable record
+	closure, _, _ := readClosure(budget) // the guard reports an unreadable record
 	isClosedForNetwork := closure != nil && (closure.Network == c.network.Name || closure.Network == "" && coversNetwork)
 	isIncluded := budget.Annotations[v1alpha1.DrainGuardAnnotation] == "on"
 	switch {
@@ -127,10 +140,38 @@ func covers(selector *metav1.LabelSelector, pod podInfo) bool {
 	return err == nil && parsed.Matches(pod.labels)
 }
 
-// uncoveredPods returns the pods of a role that no budget of a user covers.
+func (c *Coverage) coveredPods(selector *metav1.LabelSelector) []podInfo {
+	return slices.DeleteFunc(slices.Clone(c.pods), func(pod podInfo) bool { return !covers(selector, pod) })
+}
+
+// haveReplicas reports whether Kubernetes can apply maxUnavailable to the pods, for which it needs their controllers' replicas.
+func haveReplicas(pods []podInfo) bool {
+	return !slices.ContainsFunc(pods, func(pod podInfo) bool {
+		return pod.owner.Kind != roster.StatefulSet && pod.owner.Kind != roster.Deployment
+	})
+}
+
+// stateOf describes a budget of the named cluster.
+func (c *Coverage) stateOf(object *policyv1.PodDisruptionBudget, cluster string) (*budgetState, error) {
+	selector, err := metav1.LabelSelectorAsSelector(object.Spec.Selector)
+	if err != nil {
+		return nil, fault.New(fault.Config, "read the selector of PodDisruptionBudget %s", object.Name).Wrap(err)
+	}
+	record, original, err := readClosure(object)
+	if err != nil {
+		return nil, err
+	}
+	pods := c.coveredPods(object.Spec.Selector)
+	return &budgetState{object, record, Budget{
+		Name: object.Name, Cluster: cluster, Selector: selector, Pods: len(pods), setting: original,
+		allowOne: allowOneCommand(object, original, pods).InCluster(cluster),
+	}, c}, nil
+}
+
+// uncoveredPods returns the pods of a role that need a budget, and that no budget of a user covers.
 func (c *Coverage) uncoveredPods(r role) []podInfo {
 	return slices.DeleteFunc(slices.Clone(c.pods), func(pod podInfo) bool {
-		return pod.role != r || slices.ContainsFunc(c.budgets, func(budget policyv1.PodDisruptionBudget) bool {
+		return pod.role != r || pod.isLeftBehind() || slices.ContainsFunc(c.budgets, func(budget policyv1.PodDisruptionBudget) bool {
 			return budget.Name != c.ownName(r) && covers(budget.Spec.Selector, pod)
 		})
 	})

@@ -3,14 +3,12 @@
 package pdb_test
 
 import (
-	"regexp"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"sigs.k8s.io/yaml"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/kube/pdb"
@@ -46,7 +44,7 @@ func (s site) selectors(t *testing.T) map[string]string {
 	all := map[string]string{}
 	for _, budget := range budgets.Items {
 		all[budget.Name] = metav1.FormatLabelSelector(budget.Spec.Selector)
-		if budget.Spec.MaxUnavailable.IntValue() == 0 {
+		if budget.Spec.MaxUnavailable == nil && budget.Spec.MinAvailable == nil {
 			all[budget.Name] = "closed:" + all[budget.Name]
 		}
 	}
@@ -92,34 +90,12 @@ func TestABudgetWithOtherPodsIsClosedOnlyOnRequest(t *testing.T) {
 	require.Equal(t, map[string]string{"all": "<none>"}, s.selectors(t))
 	coverage, err := pdb.ReadCoverage(t.Context(), g.Clients, g.Network)
 	require.NoError(t, err)
-	require.Len(t, coverage.Gaps(), 1)
-	require.Contains(t, coverage.Gaps()[0].Advice.String(), "annotate pdb all rollcall.dev/guard=on")
+	require.Len(t, coverage.Gaps(t.Context()), 1)
+	require.Contains(t, coverage.Gaps(t.Context())[0].Advice.String(), "annotate pdb all rollcall.dev/guard=on")
 
 	s.applyWith(t, "all", `rollcall.dev/guard: "on"`, "{}")
 	reconcile(t, g, tolerating(0))
 	require.Equal(t, map[string]string{"all": "closed:<none>"}, s.selectors(t))
-}
-
-func TestAClosedBudgetPrintsHowToOpenIt(t *testing.T) {
-	t.Parallel()
-	for _, limit := range []string{"maxUnavailable: 1", "minAvailable: 75%"} {
-		s := newSite(t)
-		require.NoError(t, s.apply(t, "validator", limit))
-		before := s.get(t, "validator").Spec
-		_, err := s.set(t, "a run is in progress")
-		require.NoError(t, err)
-		command := regexp.MustCompile(`kubectl -n ` + s.NS + ` patch pdb validator --type=merge -p '(.*)'`).
-			FindStringSubmatch(s.get(t, "validator").Annotations[pdb.ClosureAnnotation])
-		require.NotNil(t, command)
-		patch, err := yaml.YAMLToJSON([]byte(command[1])) // as kubectl does
-		require.NoError(t, err)
-		_, err = s.Admin().PolicyV1().PodDisruptionBudgets(s.NS).Patch(t.Context(), "validator", types.MergePatchType, patch, metav1.PatchOptions{})
-		require.NoError(t, err)
-		require.Equal(t, before, s.get(t, "validator").Spec, "without the watcher")
-		_, err = s.set(t, "a run is in progress")
-		require.NoError(t, err)
-		require.Equal(t, before, s.get(t, "validator").Spec, "and with it")
-	}
 }
 
 func TestABudgetThatWaitsForItsTurnAcceptsItsManifest(t *testing.T) {

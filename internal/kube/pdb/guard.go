@@ -1,7 +1,7 @@
 // Package pdb makes the drain of a Kubernetes node wait until the chain can spare a validator. A PodDisruptionBudget
 // alone is not enough: it counts ready pods, and a pod is ready before its validator signs.
 //
-// The package closes a budget by changing it to allow no eviction, and opens it by restoring the original setting. That
+// The package closes a budget by removing its limit, and opens it by restoring the original setting. That
 // setting is stored in an annotation, so any later process can restore it exactly. It is restored immediately if a user
 // disables the guard for the budget (see v1alpha1.DrainGuardAnnotation).
 //
@@ -13,19 +13,14 @@ package pdb
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
-	"fmt"
 	"log/slog"
-	"reflect"
-	"slices"
 	"time"
 
 	policyv1 "k8s.io/api/policy/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
@@ -33,53 +28,6 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
-
-// ClosureAnnotation exists while the guard keeps a budget closed. It stores the original setting, the reason, the time,
-// and the command with which a user opens the budget.
-const ClosureAnnotation = "rollcall.dev/held"
-
-// setting is the disruption limit of a budget. Kubernetes accepts at most one of the two fields.
-type setting struct {
-	MinAvailable   *intstr.IntOrString `json:"minAvailable,omitempty"`
-	MaxUnavailable *intstr.IntOrString `json:"maxUnavailable,omitempty"`
-}
-
-func settingOf(object *policyv1.PodDisruptionBudget) setting {
-	return setting{object.Spec.MinAvailable, object.Spec.MaxUnavailable}
-}
-
-// closed returns the setting that allows no eviction. It uses the same field as s.
-//
-// Suppose that the user's manifest sets minAvailable, and the guard closed the budget with maxUnavailable instead.
-// Applying the manifest again would leave both fields set, which the API server rejects.
-func (s setting) closed() setting {
-	if s.MinAvailable != nil {
-		return setting{MinAvailable: new(intstr.FromString("100%"))}
-	}
-	return setting{MaxUnavailable: new(intstr.FromInt32(0))}
-}
-
-func (s setting) equals(other setting) bool { return reflect.DeepEqual(s, other) }
-
-// closedRecord is the content of ClosureAnnotation: the record that a budget is closed.
-type closedRecord struct {
-	setting            // the original setting
-	Reason   string    `json:"why"`
-	ClosedAt time.Time `json:"since"`
-	// QueuedAt is set while the budget would be safe as the only open budget, but must wait until other budgets have
-	// had their turn. It is the start of that wait.
-	QueuedAt time.Time `json:"queued,omitzero"`
-	// OpenerID is the random ID of the call of Open that is about to open the budget. Any other write removes it.
-	OpenerID string `json:"claim,omitempty"`
-	Network  string `json:"network,omitempty"`
-	// Command opens the budget and disables its guard. It works without Rollcall.
-	Command string `json:"toOpen,omitempty"`
-}
-
-func (h *closedRecord) encode() string {
-	b, _ := json.Marshal(h) // this type has no value that JSON cannot encode
-	return string(b)
-}
 
 // Guard closes and opens a set of PodDisruptionBudgets.
 type Guard struct {
@@ -92,14 +40,15 @@ type Guard struct {
 	// Clusters are the clusters to search for the budgets. If it is empty, all budgets are in the cluster of Clients.
 	Clusters []Cluster
 
-	cluster, homeCluster string // the cluster that Clients reach, and the cluster of this process; see forCluster
+	cluster, homeCluster string    // the cluster that Clients reach, and the cluster of this process; see forCluster
+	coverage             *Coverage // of that cluster
 }
 
 // Close closes every budget, and records the reason. It returns the earliest time at which any of the budgets was
 // closed, and all errors joined.
 func (g Guard) Close(ctx context.Context, reason string) (earliestClosedAt time.Time, err error) {
 	all, errs := g.visitAllClusters(ctx, false, func(g Guard, name string) (*budgetState, error) {
-		return g.write(ctx, name, nil, g.decideToClose(reason))
+		return g.write(ctx, name, nil, g.decideToClose(cause{Reason: reason}))
 	})
 	results := writeResults{errs: errs}
 	for _, b := range all {
@@ -113,9 +62,10 @@ type budgetState struct {
 	*policyv1.PodDisruptionBudget
 	closure  *closedRecord // nil while the budget is open
 	original Budget
+	coverage *Coverage
 }
 
-func (b *budgetState) isGuardOff() bool { return b.Annotations[v1alpha1.DrainGuardAnnotation] == "off" }
+func (b *budgetState) isGuardOff() bool { return isGuardOff(b.PodDisruptionBudget) }
 
 // writeResults collects the results of writes.
 type writeResults struct {
@@ -140,48 +90,22 @@ func (g Guard) read(ctx context.Context, name string) (*budgetState, error) {
 	if err != nil {
 		return nil, g.wrapAPIError(err, "get", name)
 	}
-	selector, err := metav1.LabelSelectorAsSelector(object.Spec.Selector)
-	if err != nil {
-		return nil, fault.New(fault.Config, "read the selector of PodDisruptionBudget %s", name).Wrap(err)
+	b, err := g.coverage.stateOf(object, g.cluster)
+	if err == nil && b.closure != nil {
+		b.original.ClosedFor = g.Now().Sub(b.closure.ClosedAt)
 	}
-	record, err := readClosure(object)
-	if err != nil {
-		return nil, err
-	}
-	original := originalSetting(object, record)
-	budget := Budget{
-		Name: name, Cluster: g.cluster, Selector: selector, MinAvailable: original.MinAvailable,
-		MaxUnavailable: original.MaxUnavailable, ExpectedPods: int(object.Status.ExpectedPods),
-	}
-	if record != nil {
-		budget.ClosedFor = g.Now().Sub(record.ClosedAt)
-	}
-	return &budgetState{object, record, budget}, nil
+	return b, err
 }
 
-// decideToClose returns a decide function for write that closes a budget with a reason.
-func (g Guard) decideToClose(reason string) func(*budgetState) *closedRecord {
+// decideToClose returns a decide function for write that closes a budget.
+func (g Guard) decideToClose(why cause) func(*budgetState) *closedRecord {
 	return func(b *budgetState) *closedRecord {
-		next := nextClosure(b.PodDisruptionBudget, b.closure, reason, g.Now())
+		next := nextClosure(b, why, g.Now())
 		if next != nil {
-			next.Network, next.Command = g.Network.Name, openCommand(b.PodDisruptionBudget, next.setting)
+			next.Network = g.Network.Name
 		}
 		return next
 	}
-}
-
-// openCommand returns the command that restores a closed budget's setting. Its patch is YAML, which needs no escapes in the annotation.
-func openCommand(object *policyv1.PodDisruptionBudget, original setting) string {
-	field, value := "maxUnavailable", original.MaxUnavailable
-	if original.MinAvailable != nil {
-		field, value = "minAvailable", original.MinAvailable
-	}
-	limit := "null"
-	if value != nil {
-		limit = value.String()
-	}
-	return fmt.Sprintf("kubectl -n %s patch pdb %s --type=merge -p '{metadata: {annotations: {%s: null, %s: !!str off}}, spec: {%s: %s}}'",
-		object.Namespace, object.Name, ClosureAnnotation, v1alpha1.DrainGuardAnnotation, field, limit)
 }
 
 // maxWriteAttempts bounds the retries after conflicts with the disruption controller, which also writes the budget.
@@ -197,17 +121,13 @@ func (g Guard) write(ctx context.Context, name string, current *budgetState, dec
 			}
 		}
 		desired := decide(current)
-		patch := patchFor(current.PodDisruptionBudget, current.closure, desired)
+		patch := patchFor(current, desired)
 		if patch == nil {
 			return current, nil
 		}
-		patch["metadata"]["resourceVersion"], patch["metadata"]["uid"] = current.ResourceVersion, current.UID
-		raw, err := json.Marshal(patch)
-		if err != nil {
-			return nil, err
-		}
+		patch.Metadata.ResourceVersion, patch.Metadata.UID = current.ResourceVersion, string(current.UID)
 		_, err = g.Clients.Kube.PolicyV1().PodDisruptionBudgets(g.Clients.Namespace).
-			Patch(ctx, name, types.MergePatchType, raw, metav1.PatchOptions{FieldManager: fieldmanager.RollcallName})
+			Patch(ctx, name, types.MergePatchType, patch.encode(), metav1.PatchOptions{FieldManager: fieldmanager.RollcallName})
 		if err != nil && !apierrors.IsConflict(err) {
 			return nil, g.wrapAPIError(err, "patch", name)
 		}
@@ -229,91 +149,6 @@ func (g Guard) logChange(name string, before, after *closedRecord) {
 	case before != nil:
 		g.Log.Info("node drains are allowed again", "budget", name, "waited", g.Now().Sub(before.ClosedAt).Round(time.Second).String())
 	}
-}
-
-// readClosure parses a budget's ClosureAnnotation. It returns nil if there is none.
-func readClosure(object *policyv1.PodDisruptionBudget) (*closedRecord, error) {
-	text, ok := object.Annotations[ClosureAnnotation]
-	if !ok {
-		return nil, nil
-	}
-	h := &closedRecord{}
-	if err := json.Unmarshal([]byte(text), h); err != nil {
-		return nil, fault.New(fault.Config, "read annotation %s of PodDisruptionBudget %s", ClosureAnnotation, object.Name).Wrap(err).
-			WithAdvice("set minAvailable or maxUnavailable to the intended value, then remove the annotation")
-	}
-	return h, nil
-}
-
-// originalSetting returns the setting that the user has chosen for a budget. That is normally the setting in the
-// recorded closure. But suppose that the guard has closed the budget with maxUnavailable: 0, and the budget now has
-// maxUnavailable: 2. Then the user has edited the closed budget, and the edited setting is returned.
-func originalSetting(object *policyv1.PodDisruptionBudget, recorded *closedRecord) setting {
-	current := settingOf(object)
-	if recorded != nil && current.equals(recorded.closed()) {
-		return recorded.setting
-	}
-	return current
-}
-
-// nextClosure returns the closure that a budget should have for the given reason, or nil if the budget should have its
-// original setting. A budget whose original setting allows no eviction needs no closure.
-func nextClosure(object *policyv1.PodDisruptionBudget, before *closedRecord, reason string, now time.Time) *closedRecord {
-	original := originalSetting(object, before)
-	if reason == "" || object.Annotations[v1alpha1.DrainGuardAnnotation] == "off" || original.equals(original.closed()) {
-		return nil
-	}
-	next := &closedRecord{setting: original, Reason: reason, ClosedAt: now.UTC().Truncate(time.Second)}
-	if before != nil {
-		next.ClosedAt = before.ClosedAt
-	}
-	if reason == reasonAwaitingTurn {
-		next.QueuedAt = now.UTC().Truncate(time.Second)
-		if before != nil && !before.QueuedAt.IsZero() {
-			next.QueuedAt = before.QueuedAt
-		}
-	}
-	return next
-}
-
-// patchFor returns the merge patch that changes a budget's closure from before to after, or nil if nothing changes. A
-// nil closure means an open budget.
-func patchFor(object *policyv1.PodDisruptionBudget, before, after *closedRecord) map[string]map[string]any {
-	current, desired := settingOf(object), originalSetting(object, before)
-	if after != nil {
-		desired = after.closed()
-	}
-	if !current.equals(desired) || !reflect.DeepEqual(before, after) {
-		var annotation any
-		if after != nil {
-			annotation = after.encode()
-		}
-		return map[string]map[string]any{
-			"metadata": {"annotations": map[string]any{ClosureAnnotation: annotation}},
-			"spec":     {"minAvailable": desired.MinAvailable, "maxUnavailable": desired.MaxUnavailable},
-		}
-	}
-	// A budget that takes turns is closed most of the time, and would never accept a server-side apply of its manifest.
-	if after != nil && after.QueuedAt.IsZero() {
-		return nil
-	}
-	return releaseOwnershipPatch(object)
-}
-
-// releaseOwnershipPatch returns a patch that removes Rollcall as a field manager of the setting. While Rollcall owns
-// the field, a user's server-side apply of another value fails with a conflict.
-func releaseOwnershipPatch(object *policyv1.PodDisruptionBudget) map[string]map[string]any {
-	fields := object.ManagedFields
-	for _, name := range []string{"minAvailable", "maxUnavailable"} {
-		writers := fieldmanager.Writers(fields, "spec", name)
-		if slices.ContainsFunc(writers, func(w fieldmanager.Writer) bool { return w.Kind == fieldmanager.KindRollcall }) {
-			fields, _ = fieldmanager.ReleaseField(fields, "spec", name)
-		}
-	}
-	if reflect.DeepEqual(fields, object.ManagedFields) {
-		return nil
-	}
-	return map[string]map[string]any{"metadata": {"managedFields": fields}}
 }
 
 // errMissing is wrapped by the error for a budget that was deleted after it was listed.

@@ -15,13 +15,16 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// step is one look at a budget at so many minutes, whose patch it applies. It reports whether
-// there was one.
+// step closes a budget for a reason, or opens it without one, at so many minutes. It reports whether that took a patch.
 func step(t *testing.T, b *policyv1.PodDisruptionBudget, why string, minute int) (changed bool) {
 	t.Helper()
-	before, err := readClosure(b)
+	state, err := (&Coverage{}).stateOf(b, "")
 	require.NoError(t, err)
-	patch := patchFor(b, before, nextClosure(b, before, why, time.Date(2026, 1, 1, 0, minute, 0, 0, time.UTC)))
+	var closure *closedRecord
+	if why != "" {
+		closure = nextClosure(state, cause{Reason: why}, time.Date(2026, 1, 1, 0, minute, 0, 0, time.UTC))
+	}
+	patch := patchFor(state, closure)
 	if patch == nil {
 		return false
 	}
@@ -39,32 +42,35 @@ func step(t *testing.T, b *policyv1.PodDisruptionBudget, why string, minute int)
 func TestABudgetGetsItsOwnSettingBack(t *testing.T) {
 	t.Parallel()
 	number, percent := new(intstr.FromInt32(1)), new(intstr.FromString("30%"))
-	none, all := new(intstr.FromInt32(0)), new(intstr.FromString("100%"))
-	for name, c := range map[string]struct{ own, closed setting }{
-		"a number that may be away":     {setting{MaxUnavailable: number}, setting{MaxUnavailable: none}},
-		"a share that may be away":      {setting{MaxUnavailable: percent}, setting{MaxUnavailable: none}},
-		"a number that has to stay":     {setting{MinAvailable: number}, setting{MinAvailable: all}},
-		"a share that has to stay":      {setting{MinAvailable: percent}, setting{MinAvailable: all}},
-		"no setting":                    {setting{}, setting{MaxUnavailable: none}},
-		"one that lets nobody go":       {setting{MaxUnavailable: none}, setting{MaxUnavailable: none}},
-		"one by which all have to stay": {setting{MinAvailable: all}, setting{MinAvailable: all}},
+	for name, own := range map[string]setting{
+		"a number that may be away":     {MaxUnavailable: number},
+		"a share that may be away":      {MaxUnavailable: percent},
+		"a number that has to stay":     {MinAvailable: number},
+		"a share that has to stay":      {MinAvailable: percent},
+		"no setting":                    {},
+		"one that lets nobody go":       {MaxUnavailable: new(intstr.FromInt32(0))},
+		"one by which all have to stay": {MinAvailable: new(intstr.FromString("100%"))},
+		"one that lets unready pods go": {MaxUnavailable: number, EvictsUnready: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			b := &policyv1.PodDisruptionBudget{Spec: policyv1.PodDisruptionBudgetSpec{MinAvailable: c.own.MinAvailable, MaxUnavailable: c.own.MaxUnavailable}}
+			b := &policyv1.PodDisruptionBudget{Spec: policyv1.PodDisruptionBudgetSpec{MinAvailable: own.MinAvailable, MaxUnavailable: own.MaxUnavailable}}
+			if own.EvictsUnready {
+				b.Spec.UnhealthyPodEvictionPolicy = new(policyv1.AlwaysAllow)
+			}
 			require.False(t, step(t, b, "", 0), "nothing to do, nothing written")
-			guarded := !c.own.equals(c.closed)
+			guarded := own.hasLimit()
 			require.Equal(t, guarded, step(t, b, "a run is at work", 1))
-			require.Equal(t, c.closed, settingOf(b))
+			require.Zero(t, b.Spec)
 			require.False(t, step(t, b, "a run is at work", 2), "written once")
 			require.Equal(t, guarded, step(t, b, "validator-2 is silent", 3), "another reason")
-			h, err := readClosure(b)
+			record, _, err := readClosure(b)
 			require.NoError(t, err)
 			if guarded {
-				require.Equal(t, closedRecord{setting: c.own, Reason: "validator-2 is silent", ClosedAt: time.Date(2026, 1, 1, 0, 1, 0, 0, time.UTC)}, *h)
+				require.Equal(t, closedRecord{setting: own, Reason: "validator-2 is silent", ClosedAt: time.Date(2026, 1, 1, 0, 1, 0, 0, time.UTC)}, *record)
 			}
 			require.Equal(t, guarded, step(t, b, "", 4))
-			require.Equal(t, c.own, settingOf(b))
+			require.Equal(t, own, settingOf(b.Spec))
 			require.Empty(t, b.Annotations)
 		})
 	}
@@ -74,9 +80,11 @@ func TestWhatTheOwnerSaysMeanwhileCounts(t *testing.T) {
 	t.Parallel()
 	b := &policyv1.PodDisruptionBudget{Spec: policyv1.PodDisruptionBudgetSpec{MaxUnavailable: new(intstr.FromInt32(1))}}
 	require.True(t, step(t, b, "a run is at work", 1))
+	require.False(t, IsReopened(b))
 	b.Spec.MaxUnavailable = new(intstr.FromInt32(2))
+	require.True(t, IsReopened(b))
 	require.True(t, step(t, b, "a run is at work", 2))
-	require.EqualValues(t, 0, b.Spec.MaxUnavailable.IntVal)
+	require.Zero(t, b.Spec)
 	b.Annotations[v1alpha1.DrainGuardAnnotation] = "off"
 	require.True(t, step(t, b, "a run is at work", 3))
 	require.EqualValues(t, 2, b.Spec.MaxUnavailable.IntVal)
@@ -86,7 +94,7 @@ func TestWhatTheOwnerSaysMeanwhileCounts(t *testing.T) {
 
 func TestANoteThatCantBeReadIsTold(t *testing.T) {
 	t.Parallel()
-	_, err := readClosure(&policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Name: "validator", Annotations: map[string]string{ClosureAnnotation: "1"}}})
+	_, _, err := readClosure(&policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Name: "validator", Annotations: map[string]string{recordAnnotation: "1"}}})
 	require.True(t, fault.HasCode(err, fault.Config))
 	require.ErrorContains(t, err, "set minAvailable or maxUnavailable to the intended value, then remove the annotation")
 }

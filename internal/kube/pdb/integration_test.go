@@ -13,13 +13,13 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/rest"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/kube/pdb"
 	"github.com/rollcall-dev/rollcall/internal/rbac"
 	"github.com/rollcall-dev/rollcall/test/kubetest"
@@ -94,13 +94,13 @@ func (s site) set(t *testing.T, why string) (since time.Time, err error) {
 	if why != "" {
 		return s.guard(t).Close(t.Context(), why)
 	}
-	return s.guard(t).Open(t.Context(), func(context.Context) pdb.SafetyCheck {
-		return func(open ...pdb.Budget) string {
+	return s.guard(t).Open(t.Context(), func(context.Context, bool) pdb.SafetyCheck {
+		return func(open ...pdb.Budget) diag.Finding {
 			for _, b := range open {
 				require.True(t, b.Selector.Matches(labels.Set{"app": "validator"}))
 				require.False(t, b.Selector.Matches(labels.Set{"app": "other"}))
 			}
-			return ""
+			return diag.Finding{}
 		}
 	})
 }
@@ -120,8 +120,11 @@ func TestABudgetIsClosedAndGetsItsSettingBack(t *testing.T) {
 			closed := s.get(t, "validator")
 			require.NotEqual(t, before.Spec, closed.Spec)
 			require.Contains(t, closed.Annotations[pdb.ClosureAnnotation], "a run is at work")
-			err = s.apply(t, "validator", own)
-			require.True(t, apierrors.IsConflict(err), "a manifest can't open it unawares: %v", err)
+			require.NoError(t, s.apply(t, "validator", own), "a deployment does not fail because of a closed budget")
+			require.True(t, pdb.IsReopened(s.get(t, "validator")))
+			_, err = s.set(t, "a run is at work")
+			require.NoError(t, err)
+			require.Equal(t, closed.Spec, s.get(t, "validator").Spec)
 
 			since, err = s.set(t, "")
 			require.NoError(t, err)

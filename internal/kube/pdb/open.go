@@ -6,13 +6,20 @@ import (
 	"errors"
 	"slices"
 	"time"
+
+	"github.com/rollcall-dev/rollcall/internal/diag"
 )
 
 // This file decides which PodDisruptionBudgets are open (allow evictions) and which are closed. If the chain can
 // tolerate an eviction under each budget, but not under all of them at once, the budgets take turns.
 
-// SafetyCheck returns why it is unsafe to allow evictions under the given budgets at the same time, or "" if it is safe.
-type SafetyCheck func(open ...Budget) string
+// SafetyCheck returns why it is unsafe to allow evictions under the given budgets at the same time, or the zero value if it is safe.
+// A finding has advice if only a user can end it. Its text must not change from block to block, because it is written to the budgets.
+type SafetyCheck func(open ...Budget) diag.Finding
+
+// Observer reads the current state of the pods, and returns a SafetyCheck for that state. isOpening is true right before a closed
+// budget opens, when the check may not rely on an earlier result.
+type Observer func(ctx context.Context, isOpening bool) SafetyCheck
 
 // turnDuration is how long budgets stay open while others wait. kubectl drain retries every 5 seconds.
 const turnDuration = 20 * time.Second
@@ -24,9 +31,8 @@ const (
 	reasonEvictionInProgress = "an eviction is in progress"
 )
 
-// Open opens as many budgets as are safe together, and closes the others. observe reads the current state of the pods,
-// and returns a SafetyCheck for that state. Open returns the earliest closing time among the budgets that stay closed,
-// or zero if all are open. It also returns all errors joined.
+// Open opens as many budgets as are safe together, and closes the others. It returns the earliest closing time among the
+// budgets that stay closed, or zero if all are open. It also returns all errors joined.
 //
 // Two Rollcall processes might call Open concurrently, and no write is atomic across two budgets. Each call could open
 // a different budget, although the two budgets are unsafe together. So Open works in three steps:
@@ -36,15 +42,15 @@ const (
 //
 // Of two concurrent calls, at least one therefore notices the other. This needs no common API server, so it also works
 // across clusters.
-func (g Guard) Open(ctx context.Context, observe func(context.Context) SafetyCheck) (earliestClosedAt time.Time, err error) {
+func (g Guard) Open(ctx context.Context, observe Observer) (earliestClosedAt time.Time, err error) {
 	all, errs := g.visitAllClusters(ctx, true, func(g Guard, name string) (*budgetState, error) { return g.read(ctx, name) })
 	results := writeResults{errs: errs}
-	toOpen, reasonsToClose := chooseOpenBudgets(all, observe(ctx), g.Now())
+	toOpen, reasonsToClose := chooseOpenBudgets(all, observe(ctx, false), g.Now())
 	claim, claimed := rand.Text(), false
 	for _, b := range toOpen {
 		if b.closure != nil && !b.isGuardOff() {
 			claimed = true
-			if _, err := g.forCluster(b.original.Cluster).write(ctx, b.Name, nil, g.decideToClaim(claim)); err != nil {
+			if _, err := g.forBudget(b).write(ctx, b.Name, nil, g.decideToClaim(claim)); err != nil {
 				results.errs = append(results.errs, err)
 			}
 		}
@@ -58,17 +64,17 @@ func (g Guard) Open(ctx context.Context, observe func(context.Context) SafetyChe
 	}
 	for _, b := range all {
 		if reason, ok := reasonsToClose[b]; ok {
-			results.add(g.forCluster(b.original.Cluster).write(ctx, b.Name, stateIfCurrent(b), g.decideToClose(reason)))
+			results.add(g.forBudget(b).write(ctx, b.Name, stateIfCurrent(b), g.decideToClose(reason)))
 		}
 	}
 	decide := g.decideToOpen(claim)
 	if claimed || results.hasUnknownBudget() {
-		if reason := results.recheck(ctx, observe, toOpen); reason != "" {
-			decide = g.decideToClose(reason)
+		if why := results.recheck(ctx, observe, toOpen); why.Reason != "" {
+			decide = g.decideToClose(why)
 		}
 	}
 	for _, b := range toOpen {
-		results.add(g.forCluster(b.original.Cluster).write(ctx, b.Name, stateIfCurrent(b), decide))
+		results.add(g.forBudget(b).write(ctx, b.Name, stateIfCurrent(b), decide))
 	}
 	return results.earliestClosedAt, errors.Join(results.errs...)
 }
@@ -79,19 +85,19 @@ func (o *writeResults) hasUnknownBudget() bool {
 }
 
 // recheck is called after the other budgets were closed. It returns why the budgets in toOpen must stay closed after
-// all, or "" if they may open.
+// all, or the zero value if they may open.
 //
 // recheck cannot miss an eviction that the API server granted just before a budget was closed. The API server lists the
 // evicted pod in the budget's status.disruptedPods. The disruption controller removes that entry only after it has seen
 // the pod's deletion. So either recheck finds the entry, or observe finds the pod terminating or gone.
-func (o *writeResults) recheck(ctx context.Context, observe func(context.Context) SafetyCheck, toOpen []*budgetState) string {
+func (o *writeResults) recheck(ctx context.Context, observe Observer, toOpen []*budgetState) cause {
 	switch {
 	case o.hasUnknownBudget():
-		return reasonUnknownBudget
+		return cause{Reason: reasonUnknownBudget}
 	case o.evictionInProgress || slices.ContainsFunc(toOpen, func(b *budgetState) bool { return len(b.Status.DisruptedPods) > 0 }):
-		return reasonEvictionInProgress
+		return cause{Reason: reasonEvictionInProgress}
 	}
-	return observe(ctx)(originalBudgets(toOpen)...)
+	return causeOf(observe(ctx, true)(originalBudgets(toOpen)...))
 }
 
 // decideToClaim returns a decide function for write that marks a closed budget with a claim.
@@ -100,7 +106,7 @@ func (g Guard) decideToClaim(claim string) func(*budgetState) *closedRecord {
 		if b.closure == nil {
 			return nil
 		}
-		h := g.decideToClose(b.closure.Reason)(b)
+		h := g.decideToClose(b.closure.cause)(b)
 		if h != nil {
 			h.OpenerID = claim
 		}
@@ -121,16 +127,16 @@ func (g Guard) decideToOpen(claim string) func(*budgetState) *closedRecord {
 
 // chooseOpenBudgets returns the budgets to open, and the reason for closing each of the others. A budget whose guard is
 // switched off is always open, so the other budgets open only if they are safe together with it.
-func chooseOpenBudgets(all []*budgetState, checkSafety SafetyCheck, now time.Time) (open []*budgetState, closed map[*budgetState]string) {
-	closed = map[*budgetState]string{}
+func chooseOpenBudgets(all []*budgetState, checkSafety SafetyCheck, now time.Time) (open []*budgetState, closed map[*budgetState]cause) {
+	closed = map[*budgetState]cause{}
 	for _, b := range sortByPriority(all, now) {
-		switch reason := checkSafety(b.original); {
+		switch why := causeOf(checkSafety(b.original)); {
 		case b.isGuardOff():
 			open = append(open, b)
-		case reason != "":
-			closed[b] = reason
-		case len(open) > 0 && checkSafety(append(originalBudgets(open), b.original)...) != "":
-			closed[b] = reasonAwaitingTurn
+		case why.Reason != "":
+			closed[b] = why
+		case len(open) > 0 && checkSafety(append(originalBudgets(open), b.original)...).Message != "":
+			closed[b] = cause{Reason: reasonAwaitingTurn}
 		default:
 			open = append(open, b)
 		}

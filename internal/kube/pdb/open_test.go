@@ -17,6 +17,7 @@ import (
 	k8stesting "k8s.io/client-go/testing"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 )
 
@@ -42,11 +43,11 @@ func TestTheNextTurnWaitsForAnEvictionThatWasGranted(t *testing.T) {
 		}, metav1.CreateOptions{})
 		require.NoError(t, err)
 	}
-	oneAtATime := func(open ...Budget) string {
+	oneAtATime := func(open ...Budget) diag.Finding {
 		if len(open) > 1 {
-			return "the chain would halt"
+			return diag.Finding{Message: "the chain would halt"}
 		}
-		return ""
+		return diag.Finding{}
 	}
 	nextTurn := func(evicted map[string]metav1.Time) (open []string) {
 		alice, err := budgets.Get(t.Context(), "alice", metav1.GetOptions{})
@@ -55,12 +56,12 @@ func TestTheNextTurnWaitsForAnEvictionThatWasGranted(t *testing.T) {
 		_, err = budgets.UpdateStatus(t.Context(), alice, metav1.UpdateOptions{})
 		require.NoError(t, err)
 		now = now.Add(turnDuration)
-		_, err = g.Open(t.Context(), func(context.Context) SafetyCheck { return oneAtATime })
+		_, err = g.Open(t.Context(), func(context.Context, bool) SafetyCheck { return oneAtATime })
 		require.NoError(t, err)
 		for _, name := range names {
 			b, err := g.read(t.Context(), name)
 			require.NoError(t, err)
-			if b.Spec.MaxUnavailable.IntValue() > 0 {
+			if b.Spec.MaxUnavailable != nil {
 				open = append(open, name)
 			}
 		}
@@ -83,7 +84,7 @@ func TestABudgetDoesNotStayOpenBesideOneThatCannotBeRead(t *testing.T) {
 		return a.(k8stesting.GetAction).GetName() == "bob", nil, apierrors.NewServiceUnavailable("etcd has no leader")
 	})
 	g := Guard{Clients: &kube.Clients{Kube: client, Namespace: "ns"}, Network: network, Log: slog.New(slog.DiscardHandler), Now: time.Now}
-	_, err := g.Open(t.Context(), func(context.Context) SafetyCheck { return func(...Budget) string { return "" } })
+	_, err := g.Open(t.Context(), func(context.Context, bool) SafetyCheck { return func(...Budget) diag.Finding { return diag.Finding{} } })
 	require.ErrorContains(t, err, "etcd has no leader")
 	alice, err := g.read(t.Context(), "alice")
 	require.NoError(t, err)

@@ -2,7 +2,6 @@ package pdb
 
 import (
 	"context"
-	"encoding/json"
 	"maps"
 	"reflect"
 	"slices"
@@ -12,13 +11,10 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
 	"github.com/rollcall-dev/rollcall/internal/kube"
-	"github.com/rollcall-dev/rollcall/internal/remedy"
-	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // This file maintains Rollcall's own budgets: one for the validators and one for the followers that no other budget covers.
@@ -37,30 +33,6 @@ func (c *Coverage) MissingBudgets() (names []string) {
 	return names
 }
 
-// Gap is a reason why a drain can evict validators without waiting for the chain.
-type Gap struct {
-	Message string
-	Advice  remedy.Advice
-}
-
-// Gaps returns the gaps that Ensure cannot close.
-func (c *Coverage) Gaps() (gaps []Gap) {
-	for _, name := range c.shared {
-		gaps = append(gaps, Gap{
-			"PodDisruptionBudget " + name + " also covers other pods, so Rollcall does not guard it, and a drain does not wait for the chain",
-			remedy.New("limit its selector to the network's pods, or let the other pods wait too: %s",
-				remedy.Kubectl("annotate pdb %s %s=on", name, v1alpha1.DrainGuardAnnotation).InNamespace(c.clients.Namespace)),
-		})
-	}
-	if !c.isOff() && len(c.uncoveredPods(validatorRole)) > 0 && c.desiredSpec(validatorRole) == nil {
-		gaps = append(gaps, Gap{
-			"no label distinguishes the validators' pods from other pods, so they have no PodDisruptionBudget, and a drain can halt the chain",
-			remedy.Text("give the validators' pods a common label that no other pod has"),
-		})
-	}
-	return gaps
-}
-
 func (c *Coverage) ownBudget(r role) *policyv1.PodDisruptionBudget {
 	if i := slices.IndexFunc(c.budgets, func(b policyv1.PodDisruptionBudget) bool { return b.Name == c.ownName(r) }); i >= 0 {
 		return &c.budgets[i]
@@ -74,16 +46,11 @@ func (c *Coverage) desiredSpec(r role) *policyv1.PodDisruptionBudgetSpec {
 	if len(pods) == 0 || c.isOff() {
 		return nil
 	}
-	spec := &policyv1.PodDisruptionBudgetSpec{Selector: selectorOf(pods), MaxUnavailable: new(intstr.FromInt32(1))}
-	selected := slices.DeleteFunc(slices.Clone(c.pods), func(pod podInfo) bool { return !covers(spec.Selector, pod) })
+	// maxUnavailable would count against all replicas of the pods' workloads, also those that the budget does not cover.
+	spec := &policyv1.PodDisruptionBudgetSpec{Selector: selectorOf(pods), MinAvailable: allButOneOf(pods).MinAvailable}
+	selected := slices.DeleteFunc(c.coveredPods(spec.Selector), podInfo.isLeftBehind)
 	if len(spec.Selector.MatchExpressions) == 0 || len(selected) > len(pods) {
 		return nil
-	}
-	// Kubernetes computes maxUnavailable from the replicas of the pods' controllers.
-	if slices.ContainsFunc(pods, func(pod podInfo) bool {
-		return pod.owner.Kind != roster.StatefulSet && pod.owner.Kind != roster.Deployment
-	}) {
-		spec.MinAvailable, spec.MaxUnavailable = new(intstr.FromInt32(int32(len(pods)-1))), nil
 	}
 	if r == followerRole { // a follower that is down relays nothing
 		spec.UnhealthyPodEvictionPolicy = new(policyv1.AlwaysAllow)
@@ -164,22 +131,20 @@ func (c *Coverage) create(ctx context.Context, name string, spec policyv1.PodDis
 	return err
 }
 
-// update writes the selector, and the limit of a budget that is open.
+// update writes a budget's selector together with its limit, which a closed budget has in its record.
 func (c *Coverage) update(ctx context.Context, existing *policyv1.PodDisruptionBudget, desired policyv1.PodDisruptionBudgetSpec) error {
-	if _, isClosed := existing.Annotations[ClosureAnnotation]; isClosed {
-		desired.MinAvailable, desired.MaxUnavailable = existing.Spec.MinAvailable, existing.Spec.MaxUnavailable
-	}
-	if reflect.DeepEqual(existing.Spec, desired) {
-		return nil
-	}
-	patch, err := json.Marshal(map[string]map[string]any{
-		"metadata": {"resourceVersion": existing.ResourceVersion},
-		"spec":     {"selector": desired.Selector, "minAvailable": desired.MinAvailable, "maxUnavailable": desired.MaxUnavailable},
-	})
-	if err != nil {
+	b, err := c.stateOf(existing, "")
+	if err != nil || reflect.DeepEqual(existing.Spec.Selector, desired.Selector) && b.original.equals(settingOf(desired)) {
 		return err
 	}
+	patch := settingPatch(settingOf(existing.Spec), settingOf(desired))
+	if b.closure != nil {
+		b.closure.setting = settingOf(desired)
+		patch = settingPatch(settingOf(existing.Spec), setting{})
+		patch.Metadata.Annotations = b.closure.annotations(existing)
+	}
+	patch.Spec["selector"], patch.Metadata.ResourceVersion = desired.Selector, existing.ResourceVersion
 	_, err = c.clients.Kube.PolicyV1().PodDisruptionBudgets(c.clients.Namespace).
-		Patch(ctx, existing.Name, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: fieldmanager.RollcallName})
+		Patch(ctx, existing.Name, types.MergePatchType, patch.encode(), metav1.PatchOptions{FieldManager: fieldmanager.RollcallName})
 	return err
 }

@@ -16,6 +16,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/kube/pdb"
 )
 
@@ -63,7 +64,7 @@ func (f *fleet) open(t *testing.T) (names []string) {
 	l, err := f.Admin().PolicyV1().PodDisruptionBudgets(f.NS).List(t.Context(), metav1.ListOptions{})
 	require.NoError(t, err)
 	for _, b := range l.Items {
-		if b.Spec.MaxUnavailable.IntValue() > 0 {
+		if b.Spec.MaxUnavailable != nil {
 			names = append(names, b.Name)
 		}
 	}
@@ -71,18 +72,18 @@ func (f *fleet) open(t *testing.T) (names []string) {
 }
 
 // tolerating judges for a chain that can lose n validators, and never one of vital.
-func tolerating(n int, vital ...string) func(context.Context) pdb.SafetyCheck {
-	return func(context.Context) pdb.SafetyCheck {
-		return func(open ...pdb.Budget) string {
+func tolerating(n int, vital ...string) pdb.Observer {
+	return func(context.Context, bool) pdb.SafetyCheck {
+		return func(open ...pdb.Budget) diag.Finding {
 			if len(open) > n || slices.ContainsFunc(open, func(b pdb.Budget) bool { return slices.Contains(vital, b.Name) }) {
-				return "the chain would halt"
+				return diag.Finding{Message: "the chain would halt"}
 			}
-			return ""
+			return diag.Finding{}
 		}
 	}
 }
 
-func reconcile(t *testing.T, g pdb.Guard, judge func(context.Context) pdb.SafetyCheck) {
+func reconcile(t *testing.T, g pdb.Guard, judge pdb.Observer) {
 	t.Helper()
 	_, err := g.Open(t.Context(), judge)
 	require.NoError(t, err)
@@ -141,7 +142,9 @@ func TestTheNextTurnWaitsForAPodThatWentJustBeforeItsBudgetClosed(t *testing.T) 
 	g := f.process(t, func() {})
 	reconcile(t, g, tolerating(1))
 	f.now = f.now.Add(time.Minute)
-	reconcile(t, g, func(ctx context.Context) pdb.SafetyCheck { return tolerating(len(f.open(t)))(ctx) })
+	reconcile(t, g, func(ctx context.Context, isOpening bool) pdb.SafetyCheck {
+		return tolerating(len(f.open(t)))(ctx, isOpening)
+	})
 	require.Empty(t, f.open(t))
 }
 

@@ -31,6 +31,13 @@ var (
 
 // Of reads a container's command and arguments. A script that the shell would reject counts as one word.
 func Of(container corev1.Container) *Script {
+	s, words := commandLine(container)
+	s.addCommand(words)
+	return s
+}
+
+// commandLine returns a script with a container's variables, and the words that the kubelet passes to it.
+func commandLine(container corev1.Container) (*Script, []string) {
 	s := &Script{variables: map[string]string{}}
 	for _, e := range container.Env {
 		s.variables[e.Name] = s.expandAsKubernetes(e.Value)
@@ -42,8 +49,7 @@ func Of(container corev1.Container) *Script {
 	for i, word := range words {
 		words[i] = s.expandAsKubernetes(word)
 	}
-	s.addCommand(words)
-	return s
+	return s, words
 }
 
 // Text returns the commands as lines, for a search.
@@ -78,16 +84,22 @@ func (s *Script) expandAsKubernetes(text string) string {
 // maxValue keeps variables that repeat each other from growing without a bound.
 const maxValue = 64 << 10
 
-// addCommand adds a command, or the commands of the script that it passes to a shell. The image's entrypoint may be that shell.
-func (s *Script) addCommand(words []string) {
+func isShell(word string) bool { return slices.Contains(shells, path.Base(word)) }
+
+// inlineScript returns the script that a command passes to a shell, and that script's arguments. The image's entrypoint may be that shell.
+func inlineScript(words []string) (text string, arguments []string, found bool) {
 	flag := slices.IndexFunc(words, scriptFlag.MatchString)
-	isShell := func(word string) bool { return slices.Contains(shells, path.Base(word)) }
 	if flag < 0 || flag+1 == len(words) || flag > 0 && !slices.ContainsFunc(words[:flag], isShell) {
-		s.Commands = append(s.Commands, words)
-		return
+		return "", nil, false
 	}
-	file, err := syntax.NewParser().Parse(strings.NewReader(words[flag+1]), "")
-	if err != nil {
+	return words[flag+1], words[flag+2:], true
+}
+
+// addCommand adds a command, or the commands of its inline script.
+func (s *Script) addCommand(words []string) {
+	inline, arguments, found := inlineScript(words)
+	file, err := syntax.NewParser().Parse(strings.NewReader(inline), "")
+	if !found || err != nil {
 		s.Commands = append(s.Commands, words)
 		return
 	}
@@ -99,7 +111,7 @@ func (s *Script) addCommand(words []string) {
 			for _, word := range n.Args {
 				called = append(called, s.fields(word)...)
 			}
-			if !slices.Contains(called, words[flag+1]) { // a variable may hold this script
+			if !slices.Contains(called, inline) { // a variable may hold this script
 				s.addCommand(called)
 			}
 		case *syntax.Assign:
@@ -113,7 +125,7 @@ func (s *Script) addCommand(words []string) {
 		}
 		return true
 	})
-	if arguments := words[flag+2:]; len(arguments) > 0 { // the script may run them as "$@"
+	if len(arguments) > 0 { // the script may run them as "$@"
 		s.Commands = append(s.Commands, arguments)
 	}
 }

@@ -76,6 +76,13 @@ func IsCrashLooping(pod *corev1.Pod) bool {
 	})
 }
 
+// HasStartedContainer reports whether any container of a pod has ever started.
+func HasStartedContainer(pod *corev1.Pod) bool {
+	return slices.ContainsFunc(slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses), func(c corev1.ContainerStatus) bool {
+		return c.State.Running != nil || c.State.Terminated != nil || c.LastTerminationState.Terminated != nil
+	})
+}
+
 // startErrorReasons are the termination reasons of containerd and Docker for a command that cannot be started.
 var startErrorReasons = []string{"StartError", "ContainerCannotRun"}
 

@@ -29,7 +29,7 @@ func forEachPage(list func(metav1.ListOptions) (next string, err error)) error {
 }
 
 // EachPod calls visit for each pod that matches a selector, including terminating pods. To save memory, each spec is
-// reduced by trimPodSpec, and pods with equal containers and volumes share those slices.
+// reduced by trimPodSpec, and pods with equal containers share that slice.
 func EachPod(ctx context.Context, clients *kube.Clients, selector string, visit func(*corev1.Pod)) error {
 	var previous corev1.PodSpec
 	return forEachPage(func(options metav1.ListOptions) (string, error) {
@@ -52,8 +52,8 @@ func EachPod(ctx context.Context, clients *kube.Clients, selector string, visit 
 				p.Annotations = maps.Clone(p.Annotations)
 				delete(p.Annotations, defaultContainerAnnotation)
 			}
-			if reflect.DeepEqual(p.Spec.Containers, previous.Containers) && reflect.DeepEqual(p.Spec.Volumes, previous.Volumes) {
-				p.Spec.Containers, p.Spec.Volumes = previous.Containers, previous.Volumes
+			if reflect.DeepEqual(p.Spec.Containers, previous.Containers) {
+				p.Spec.Containers = previous.Containers
 			}
 			previous = p.Spec
 			visit(&p)
@@ -80,9 +80,10 @@ func (list podList) prefetch() podList {
 	}
 }
 
-// trimPodSpec returns the parts of a pod's spec that Rollcall needs: its Kubernetes node, grace period, pull secrets and
+// trimPodSpec returns the parts of a pod's spec that Rollcall needs: its Kubernetes node, subdomain, grace period, pull secrets and
 // containers. The chain node's container comes first. Another container is kept only if its image or pull policy
-// differs from the chain node's, and only with its name, image and pull policy. The only volumes are one for each of NodeConfigMaps.
+// differs from the chain node's, and only with its name, image and pull policy. The only volumes are its claims,
+// and one for each of NodeConfigMaps.
 func trimPodSpec(pod *corev1.Pod) corev1.PodSpec {
 	node := NodeContainer(pod)
 	containers := []corev1.Container{{
@@ -99,8 +100,13 @@ func trimPodSpec(pod *corev1.Pod) corev1.PodSpec {
 		source := &corev1.ConfigMapVolumeSource{LocalObjectReference: corev1.LocalObjectReference{Name: name}}
 		volumes = append(volumes, corev1.Volume{VolumeSource: corev1.VolumeSource{ConfigMap: source}})
 	}
+	for _, volume := range pod.Spec.Volumes {
+		if volume.PersistentVolumeClaim != nil {
+			volumes = append(volumes, volume)
+		}
+	}
 	return corev1.PodSpec{
-		NodeName: pod.Spec.NodeName, TerminationGracePeriodSeconds: pod.Spec.TerminationGracePeriodSeconds,
+		NodeName: pod.Spec.NodeName, Subdomain: pod.Spec.Subdomain, TerminationGracePeriodSeconds: pod.Spec.TerminationGracePeriodSeconds,
 		ImagePullSecrets: pod.Spec.ImagePullSecrets, Containers: containers, Volumes: volumes,
 	}
 }

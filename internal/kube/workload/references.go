@@ -12,6 +12,7 @@ const (
 	KindSecret         = "Secret"
 	KindClaim          = "PersistentVolumeClaim"
 	KindServiceAccount = "ServiceAccount"
+	KindService        = "Service"
 )
 
 // Reference is an object that a pod refers to.

@@ -27,8 +27,6 @@ type RestartRequest struct {
 	DeploysTemplate bool
 	// NoRollback makes the node keep its new revision even if it fails with that revision.
 	NoRollback bool
-	// ReplacesData is true for a resync, which keeps the pod's revision if that revision can run on the new data.
-	ReplacesData bool
 }
 
 // RestartTarget is the revision that a restart gives a node.
@@ -44,8 +42,6 @@ type RestartTarget struct {
 func (f *Planner) RestartTarget(node int, request RestartRequest) RestartTarget {
 	state := f.states.ByOrdinal[node]
 	switch {
-	case request.ReplacesData && f.resyncNeedsTemplate(state):
-		return RestartTarget{ToRevision: state.TemplateRevision, FromRevision: state.PodRevision, NoRollback: true}
 	case state.Pod == nil:
 		return RestartTarget{ToRevision: state.NextPodRevision, FromRevision: state.NextPodRevision, NoRollback: request.NoRollback}
 	case !state.IsOutdated || !request.DeploysTemplate && !guardswitch.DisabledByTest("keep-revision"):
@@ -54,16 +50,6 @@ func (f *Planner) RestartTarget(node int, request RestartRequest) RestartTarget 
 		return RestartTarget{ToRevision: state.TemplateRevision, FromRevision: state.PodRevision, NoRollback: true}
 	}
 	return RestartTarget{ToRevision: state.TemplateRevision, FromRevision: f.rollbackRevision(node)}
-}
-
-// resyncNeedsTemplate reports whether a pod cannot keep its revision in a resync:
-//   - Its binary predates a chain upgrade, and so cannot run on the new data.
-//   - The pod cannot start, and its StatefulSet can no longer create that revision. A roll would not help, because the new pod
-//     would fail on the damaged data too.
-func (f *Planner) resyncNeedsTemplate(state workload.NodeState) bool {
-	onlyTemplate := state.NextPodRevision == state.TemplateRevision && !state.CanCreateRevision(state.PodRevision)
-	cannotStart := state.Pod != nil && (workload.IsCrashLooping(state.Pod) || workload.UnpullableImage(state.Pod) != "")
-	return UpgradeThatOutdatesPod(f.vnet, state) != nil || onlyTemplate && cannotStart
 }
 
 // IsIrreversible reports whether a node's pending pod template was requested without a rollback, as for a change

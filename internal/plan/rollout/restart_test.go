@@ -4,10 +4,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	corev1 "k8s.io/api/core/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
 
 func TestTheTargetOfARestart(t *testing.T) {
@@ -31,30 +29,6 @@ func TestTheTargetOfARestart(t *testing.T) {
 		},
 	} {
 		require.Equal(t, c.want, c.facts.RestartTarget(2, c.request), name)
-	}
-}
-
-func TestAResyncDeploysTheTemplateOnlyIfThePodsRevisionCannotRun(t *testing.T) {
-	t.Parallel()
-	keeps, deploys := RestartTarget{"b", "b", false}, RestartTarget{"t", "b", true}
-	lostRevision := world{pods: "aab", strategy: onDelete}
-	unpullable := units(func(u *workload.NodeState) {
-		u.Pod = podIn(corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "ImagePullBackOff"}})
-		u.Pod.Status.ContainerStatuses[0].Image = "v1"
-	}, 2)
-	crashing := units(func(u *workload.NodeState) { u.Pod = crashingPod }, 2)
-	for name, c := range map[string]struct {
-		facts *Planner
-		want  RestartTarget
-	}{
-		"a running pod":                              {lostRevision.with(), keeps},
-		"a binary from before an upgrade":            {world{pods: "aab"}.with(upgradedFrom("b")), deploys},
-		"a crashing pod whose revision is lost":      {lostRevision.with(crashing), deploys},
-		"an unpullable pod whose revision is lost":   {lostRevision.with(unpullable), deploys},
-		"a crashing pod whose successor is not new":  {world{pods: "aab"}.with(crashing), keeps},
-		"a crashing pod whose revision is available": {world{pods: "aaa", strategy: rolling}.with(crashing), RestartTarget{"a", "a", false}},
-	} {
-		require.Equal(t, c.want, c.facts.RestartTarget(2, RestartRequest{ReplacesData: true}), name)
 	}
 }
 

@@ -46,19 +46,27 @@ func UpgradeThatOutdatesNextPod(vnet *v1alpha1.ValidatorNetwork, state workload.
 	return UpgradeThatOutdates(vnet, state.NextPodRevision, "")
 }
 
-// UpdatesBeforeStart returns the update that is needed before a stopped node starts again during an unfinished
-// change.
+// UpdatesToKeepRevision returns the update that is needed before a resync starts a node's next pod.
 //
-// Suppose that a resync has scaled the node's StatefulSet to zero, and a user meanwhile puts the image of a future
-// upgrade into the pod template. A partition normally holds such an edit back. But a StatefulSet with no replicas
-// makes every new template its current revision, so the node would start with the new binary too early. The update
-// therefore writes the revision that the resync intended back into the template.
-func (f *Planner) UpdatesBeforeStart(node int) []workload.Update {
+// Suppose that a resync has scaled the node's StatefulSet to zero, and a user meanwhile edits the pod template. A partition normally
+// holds such an edit back. But a StatefulSet with no replicas makes every new template its current revision, as OnDelete does. The update
+// therefore writes the revision that the resync intended back into the template, unless an upgrade has made that revision outdated.
+func (f *Planner) UpdatesToKeepRevision(node int) []workload.Update {
 	pending, state := network.TransitionOf(f.vnet, node), f.states.ByOrdinal[node]
-	hasFutureImage := slices.ContainsFunc(FutureUpgrades(f.vnet), func(e v1alpha1.UpgradeSpec) bool { return e.Image == state.TemplateImage })
-	if pending == nil || !hasFutureImage || state.ExpectsPod ||
-		state.TemplateRevision == pending.ToRevision || UpgradeThatOutdates(f.vnet, pending.ToRevision, "") != nil {
+	if pending == nil || pending.ToRevision == "" || state.TemplateRevision == pending.ToRevision || state.ExpectsPod && state.CanCreateRevision(pending.ToRevision) ||
+		UpgradeThatOutdates(f.vnet, pending.ToRevision, "") != nil {
 		return nil
 	}
 	return []workload.Update{{Ordinal: node, BaseRevision: pending.ToRevision}}
+}
+
+// HasTemplateStagedSinceUpgrade reports whether a node's pod template was edited after the other nodes of its StatefulSet were upgraded.
+func (f *Planner) HasTemplateStagedSinceUpgrade(node int) bool {
+	var upgraded, current bool
+	for ordinal, other := range f.states.ByOrdinal {
+		if ordinal != node && other.Pod != nil && f.states.InSameStatefulSet(ordinal, node) && UpgradeThatOutdatesPod(f.vnet, other) == nil {
+			upgraded, current = true, current || !other.IsOutdated
+		}
+	}
+	return upgraded && !current
 }

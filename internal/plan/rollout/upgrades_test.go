@@ -30,14 +30,14 @@ func TestAStoppedNodeDoesNotStartWithTheImageOfAFutureUpgrade(t *testing.T) {
 	w := world{pods: "-aa", each: true}
 	declared := func(f *Planner) { f.vnet.Spec.Upgrades = []v1alpha1.UpgradeSpec{{Name: "next", Image: "v2"}} }
 	staged, resync := templateImage("v2"), inTransition(0, v1alpha1.Transition{ToRevision: "a0"})
-	require.Equal(t, []workload.Update{{Ordinal: 0, BaseRevision: "a0"}}, w.with(declared, staged, stopped(0), resync).UpdatesBeforeStart(0))
+	require.Equal(t, []workload.Update{{Ordinal: 0, BaseRevision: "a0"}}, w.with(declared, staged, stopped(0), resync).UpdatesToKeepRevision(0))
+	require.NotEmpty(t, w.with(stopped(0), resync).UpdatesToKeepRevision(0), "nor with any other staged template")
 	for name, f := range map[string]*Planner{
 		"it has no transition":                 w.with(declared, staged, stopped(0)),
-		"the template has another image":       w.with(declared, stopped(0), resync),
 		"it is not stopped":                    w.with(declared, staged, resync),
 		"the transition deploys the template":  w.with(declared, staged, stopped(0), inTransition(0, v1alpha1.Transition{ToRevision: "t0"})),
 		"an upgrade has replaced its revision": w.with(declared, staged, stopped(0), resync, upgradedFrom("a0")),
 	} {
-		require.Empty(t, f.UpdatesBeforeStart(0), name)
+		require.Empty(t, f.UpdatesToKeepRevision(0), name)
 	}
 }

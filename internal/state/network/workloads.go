@@ -19,8 +19,8 @@ func AreWorkloadsOutdated(n *v1alpha1.ValidatorNetwork) bool {
 	return !slices.Equal(n.Status.Workloads, workloadsOf(n))
 }
 
-// RecordFirstWorkloads lets the guard protect a new network at once. It does nothing if the status already has a roster.
-func (s *Store) RecordFirstWorkloads(ctx context.Context, entries []v1alpha1.RosterEntry) error {
+// RecordAdoption lets the guard protect a new network at once. It does nothing if the status already has a roster.
+func (s *Store) RecordAdoption(ctx context.Context, entries []v1alpha1.RosterEntry, configMaps []v1alpha1.ConfigMapStatus) error {
 	_, err := s.UpdateStatus(ctx, 0, func(n *v1alpha1.ValidatorNetwork) bool {
 		if len(n.Status.Roster) > 0 {
 			return false
@@ -28,6 +28,9 @@ func (s *Store) RecordFirstWorkloads(ctx context.Context, entries []v1alpha1.Ros
 		withRoster := n.DeepCopy()
 		withRoster.Status.Roster = entries
 		n.Status.Workloads = workloadsOf(withRoster)
+		if n.Status.ConfigMaps == nil {
+			n.Status.ConfigMaps = configMaps
+		}
 		return true
 	})
 	if fault.CodeOf(err) == fault.LockLost { // a run has already written the status
@@ -38,7 +41,7 @@ func (s *Store) RecordFirstWorkloads(ctx context.Context, entries []v1alpha1.Ros
 
 func workloadsOf(n *v1alpha1.ValidatorNetwork) (all []v1alpha1.WorkloadStatus) {
 	if len(n.Status.Roster) == 0 && n.Status.LastOperation == nil {
-		return n.Status.Workloads // see RecordFirstWorkloads
+		return n.Status.Workloads // see RecordAdoption
 	}
 	layout, byName := roster.LayoutOf(n), map[string]v1alpha1.WorkloadStatus{}
 	var recorded, bonded roster.Ordinals

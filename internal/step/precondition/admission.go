@@ -1,7 +1,8 @@
-// Package precondition decides whether a run may stop or start a chain node's pod.
+// Package precondition decides whether a chain node's pod may stop or start.
 //
 // A chain node is a validator or another full node. Package gate performs every stop and start, and first runs the
-// checks of this package. Plans and dry runs run the same checks for the stops and starts that they foresee.
+// checks of this package. Plans and dry runs run the same checks for the stops and starts that they foresee, and the drain
+// guard runs them for evictions.
 //
 // Each stop or start has a Purpose, such as a rollback. A check applies to every purpose, unless it has a waiver for
 // that purpose: a written reason why skipping it is safe. A new check therefore applies to all operations, and a new
@@ -28,20 +29,22 @@ type Purpose string
 
 // The purposes.
 const (
-	Restart           Purpose = "restart"    // a batch of a rolling restart
-	Rollback          Purpose = "rollback"   // the return to the previous revision
-	Reconnect         Purpose = "redial"     // the restart of a node that is cut off, stuck, or waits for its signer
-	KeyChange         Purpose = "key change" // a key rotation, or a move of the key to another signer
-	Move              Purpose = "move"       // the move of a validator to another cluster or ValidatorNetwork
-	Resync            Purpose = "resync"     // the replacement of the chain data
-	Upgrade           Purpose = "upgrade"    // the switch to the new binary at the upgrade height, or back to the old binary before that height
-	Recovery          Purpose = "recovery"   // the restart of a halted chain
-	SurplusPodRemoval Purpose = "surplus"    // the deletion of a pod right before a scale-down removes it
-	Scaling           Purpose = "scaling"    // a change of the number of validator pods
+	Restart           Purpose = "restart"        // a batch of a rolling restart
+	Rollback          Purpose = "rollback"       // the return to the previous revision
+	Reconnect         Purpose = "redial"         // the restart of a node that is cut off, stuck, or waits for its signer
+	KeyChange         Purpose = "key change"     // a key rotation, or a move of the key to another signer
+	Move              Purpose = "move"           // the move of a validator to another cluster or ValidatorNetwork
+	Resync            Purpose = "resync"         // the replacement of the chain data
+	Upgrade           Purpose = "upgrade"        // the switch to the new binary at the upgrade height, or back to the old binary before that height
+	Recovery          Purpose = "recovery"       // the restart of a halted chain
+	SurplusPodRemoval Purpose = "surplus"        // the deletion of a pod right before a scale-down removes it
+	Scaling           Purpose = "scaling"        // a change of the number of validator pods
+	Eviction          Purpose = "eviction"       // the eviction of a staked validator's node, or of a follower that connects validators
+	SpareEviction     Purpose = "spare eviction" // the eviction of any other node
 )
 
 // Purposes lists all purposes.
-var Purposes = []Purpose{Restart, Rollback, Reconnect, KeyChange, Move, Resync, Upgrade, Recovery, SurplusPodRemoval, Scaling}
+var Purposes = []Purpose{Restart, Rollback, Reconnect, KeyChange, Move, Resync, Upgrade, Recovery, SurplusPodRemoval, Scaling, Eviction, SpareEviction}
 
 // Action is what happens to a node's pod.
 type Action int

@@ -3,13 +3,16 @@ package precondition
 import (
 	"cmp"
 	"context"
+	"slices"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/guardswitch"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/transition"
@@ -34,6 +37,8 @@ const (
 	revisionChosenByOperation = "the operation selects the revision for the height of the halt"
 	noNewPodNeeded            = "no new pod is needed"
 	chainMayBeHalted          = "a halted chain may allow no census"
+	chainNeedsNoSpare         = "no signature depends on the node, and a drain must not wait for it"
+	evictionHasNoRecord       = "Kubernetes recreates the pod, and no run has to finish anything"
 )
 
 // Checks are the preconditions for stopping or starting one chain node.
@@ -41,20 +46,22 @@ var Checks = []Check{
 	{Action: Stop, Verify: requireRecordedTransition, Waivers: Waivers{
 		Upgrade:           "status.upgrades records the stop, also for a spare node",
 		Move:              "the source is fenced after its transition has ended",
-		SurplusPodRemoval: validatorHasLeftSet, Scaling: validatorHasLeftSet,
+		SurplusPodRemoval: validatorHasLeftSet, Scaling: validatorHasLeftSet, Eviction: evictionHasNoRecord, SpareEviction: evictionHasNoRecord,
 	}},
 	{Action: Replace, Verify: checkFollowerIdentity, OnlyInPlan: true, Waivers: Waivers{
 		Upgrade: chainMayBeHalted, Recovery: chainMayBeHalted, KeyChange: "a follower has no key to change",
 	}},
 	{Action: Stop, Verify: requireClaimsKept},
+	{Action: Stop, Verify: requireNoDeletedClaim},
 	// This check precedes checkPodCanStart, which reads the result of the inspection.
 	{Action: Stop, Verify: requireDataOnVolume, Waivers: Waivers{
 		Rollback: "the pod's predecessor had its data on a volume, and the validator is missing blocks",
 		Resync:   checkedByPlan, SurplusPodRemoval: "the scale-down has made this check",
+		Eviction: "no run is there to inspect the pod, so the eviction waits until a restart has kept the data", SpareEviction: chainNeedsNoSpare,
 	}},
 	{Action: Replace, Verify: checkPodCanStart, Waivers: Waivers{
 		Restart: checkedByPlan, KeyChange: checkedByPlan, Resync: checkedByPlan, Upgrade: checkedByPlan, Recovery: checkedByPlan,
-		Rollback: rollbackIsBestOption, SurplusPodRemoval: noNewPodNeeded,
+		Rollback: rollbackIsBestOption, SurplusPodRemoval: noNewPodNeeded, SpareEviction: chainNeedsNoSpare,
 	}},
 	{Action: Replace, Verify: checkRevision, OnlyInPlan: true, Waivers: Waivers{Upgrade: revisionChosenByOperation, Recovery: revisionChosenByOperation}},
 	{Action: Start, Verify: checkIntendedKey, OnlyInPlan: true, Waivers: Waivers{
@@ -62,11 +69,11 @@ var Checks = []Check{
 		Scaling:  "load-keys has compared the keys with the chain",
 	}},
 	{Action: Start, Verify: checkKeyNotInUseElsewhere},
-	{Action: Start, Verify: checkKeyMounted, Waivers: Waivers{Rollback: rollbackIsBestOption, SurplusPodRemoval: noNewPodNeeded}},
+	{Action: Start, Verify: checkKeyMounted, Waivers: Waivers{Rollback: rollbackIsBestOption, SurplusPodRemoval: noNewPodNeeded, SpareEviction: chainNeedsNoSpare}},
 	{Action: Replace, Verify: checkKeyUsable, Waivers: Waivers{
 		Restart: keyAcceptedByPlan, Resync: keyAcceptedByPlan, Rollback: rollbackIsBestOption,
 		KeyChange: "the key changes on purpose",
-		Upgrade:   "a halted node does not sign with its current pod either",
+		Upgrade:   "a halted node does not sign with its current pod either", SpareEviction: chainNeedsNoSpare,
 	}},
 	{Action: Replace, Verify: requireDataSurvives, Waivers: dataWaivers},
 }
@@ -79,6 +86,7 @@ var QuorumWaivers = Waivers{
 	Upgrade:           "the node has halted",
 	Recovery:          "the chain is proven to be halted",
 	SurplusPodRemoval: validatorHasLeftSet, Scaling: validatorHasLeftSet,
+	Eviction: "plan.DrainBlocker makes this check for all open budgets together", SpareEviction: chainNeedsNoSpare,
 }
 
 // ImagePullWaivers are the waivers of the check that the images of a working node's next pod can be pulled. That check
@@ -89,6 +97,15 @@ var ImagePullWaivers = Waivers{
 	Upgrade:   "the run has made this check before the halt, and the node has halted",
 	Recovery:  "the plan has made this check, and the chain is halted",
 	Move:      noNewPodNeeded, SurplusPodRemoval: noNewPodNeeded, Scaling: noNewPodNeeded,
+	Eviction: "the pod's next Kubernetes node is not known before the eviction", SpareEviction: chainNeedsNoSpare,
+}
+
+// editWaivers are the waivers of the check that a working node is not restarted with an edited ConfigMap.
+var editWaivers = Waivers{
+	Restart:   "a roll tries the edit on one node, and restores the ConfigMap if that node fails",
+	Reconnect: "the node cannot vote",
+	Upgrade:   "the node has halted, and its new binary may need the edit",
+	Recovery:  "the chain is halted, and the edit may be its repair",
 }
 
 // dataWaivers are the waivers of the check that the chain data survives the restart.
@@ -96,6 +113,7 @@ var dataWaivers = Waivers{
 	Rollback:          "the previous revision has the data",
 	Resync:            "the data is replaced",
 	SurplusPodRemoval: "the scale-down removes the pod in any case",
+	SpareEviction:     chainNeedsNoSpare,
 }
 
 // requireRecordedTransition returns an error unless the status has a transition for the stop, from which a later run
@@ -169,6 +187,9 @@ func transitionAcceptsKey(record *v1alpha1.Transition, address string) bool {
 
 // checkKeyUsable returns an error if a validator's next pod would not sign with the key in its Secret.
 func checkKeyUsable(ctx context.Context, subject Subject) error {
+	if subject.Purpose == Eviction { // no run has loaded the keys, so the roster may not show yet which validators have a remote signer
+		return checkNoKeyMismatch(ctx, subject)
+	}
 	return CheckAndRecordKeyFromStatus(ctx, subject.Session, subject.NodeStates, subject.Ordinal, &v1alpha1.Transition{})
 }
 
@@ -195,8 +216,24 @@ func checkPodCanStart(ctx context.Context, subject Subject) error {
 	restart := restartcheck.Restart{Ordinal: subject.Ordinal, Revision: subject.Revision}
 	if subject.Plan != nil {
 		restart = subject.Plan.Restart
+	} else if subject.Purpose == Eviction {
+		restart = restartcheck.EvictionOf(subject.NodeStates, subject.Ordinal)
 	}
+	restart.KeepsSettings = editWaivers.IsRequiredFor(subject.Purpose) && hasWorkingNode(subject)
+	restart.SkippedChecks = append(slices.Clone(restart.SkippedChecks), diag.ClaimDeletion) // requireNoDeletedClaim has made that check
 	return subject.Session.RestartChecker(subject.NodeStates).RequireRestartable(ctx, restart)
+}
+
+// hasWorkingNode reports whether a node has anything to lose by a restart.
+func hasWorkingNode(subject Subject) bool {
+	vnet := subject.Session.Network
+	if subject.Plan != nil && subject.Plan.Census != nil {
+		if node := subject.Plan.Census.Get(subject.Ordinal); node != nil && !node.IsFollower() && !plan.IsAvailable(subject.Plan.Census, *node) {
+			return false
+		}
+	}
+	return workload.IsReady(subject.NodeStates.ByOrdinal[subject.Ordinal].Pod) &&
+		network.TransitionOf(vnet, subject.Ordinal) == nil && !census.ValidatorsWithMovedKey(vnet).Has(subject.Ordinal)
 }
 
 // requireDataSurvives returns an error if the restart would lose the chain data. Unlike checkPodCanStart, it is always
@@ -212,7 +249,9 @@ func CheckDataSurvives(ctx context.Context, subject Subject) (diag.Finding, erro
 	if !dataWaivers.IsRequiredFor(subject.Purpose) || !transition.TraitsOf(subject.transition()).KeepsData() {
 		return diag.Finding{}, nil
 	}
-	return subject.Session.RestartChecker(subject.NodeStates).Check(ctx, diag.DataDirectory, restartcheck.Restart{
-		Ordinal: subject.Ordinal, Revision: subject.Revision,
-	})
+	checker, restart := subject.Session.RestartChecker(subject.NodeStates), restartcheck.Restart{Ordinal: subject.Ordinal, Revision: subject.Revision}
+	if result, err := checker.Check(ctx, diag.StartScript, restart); err != nil || result.Severity == diag.Failed {
+		return result, err
+	}
+	return checker.Check(ctx, diag.DataDirectory, restart)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -93,6 +94,22 @@ func CheckAndRecordKeyFromStatus(ctx context.Context, s *step.Session, workloads
 		validator.SetEntry = &chain.SetMember{Address: entry.Address, Power: entry.Power}
 	}
 	return CheckAndRecordKey(ctx, s, &census.Census{NodeStates: workloads}, validator, restart)
+}
+
+// checkNoKeyMismatch returns an error if reconcile would report the validator's Secret as a key mismatch.
+func checkNoKeyMismatch(ctx context.Context, subject Subject) error {
+	s, recorded := subject.Session, network.RosterEntryOf(subject.Session.Network, subject.Ordinal)
+	if recorded == nil || roster.IsAuxiliary(subject.Ordinal) {
+		return nil
+	}
+	entry := *recorded
+	if mismatch, isRead := s.ReadKeyMismatches(ctx, subject.NodeStates, []v1alpha1.RosterEntry{entry})[subject.Ordinal]; isRead {
+		entry.KeyMismatch = mismatch
+	}
+	if finding, found := (census.FindingSubject{Network: s.Network, Layout: s.Layout, Ordinal: subject.Ordinal}).KeyFinding(entry); found {
+		return fault.New(fault.Refused, "%s must keep its pod", s.Layout.DisplayName(subject.Ordinal)).Because("%s", finding.Message).WithAdvice("%s", finding.FullAdvice())
+	}
+	return nil
 }
 
 // ReadSecretKey returns the consensus address in a validator's Secret, and whether the Secret holds

@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
+	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -21,6 +22,16 @@ func requireClaimsKept(_ context.Context, subject Subject) error {
 		return nil
 	}
 	return subject.NodeStates.CheckClaimsKept(subject.Ordinal)
+}
+
+// requireNoDeletedClaim returns an error if the stop would complete the deletion of a claim. The plan of a recovery leaves that to the
+// stop itself, because the other nodes must still restart.
+func requireNoDeletedClaim(ctx context.Context, subject Subject) error {
+	if subject.NodeStates == nil || subject.Plan != nil && subject.Purpose == Recovery {
+		return nil
+	}
+	result, err := subject.Session.RestartChecker(subject.NodeStates).Check(ctx, diag.ClaimDeletion, restartcheck.Restart{Ordinal: subject.Ordinal})
+	return cmp.Or(err, restartcheck.Refusal(result, "stopped"))
 }
 
 // requireDataOnVolume returns an error unless the pod's spec or an inspection shows that the node's data outlives the pod. A dry

@@ -22,6 +22,10 @@ rules:
   - apiGroups: [policy]
     resources: [poddisruptionbudgets]
     verbs: [get, list, create, patch, delete]
+  # To find the copies of ConfigMaps that no rollback may use.
+  - apiGroups: [""]
+    resources: [configmaps]
+    verbs: [list]
   - apiGroups: [batch]
     resources: [jobs]
     verbs: [patch]

@@ -10,6 +10,7 @@ rules:
   - {apiGroups: [""], resources: [pods], verbs: [get, list, watch]}
   - {apiGroups: [""], resources: [pods/log], verbs: [get]}
   - {apiGroups: [""], resources: [configmaps], resourceNames: [chain-genesis], verbs: [get]}
+  - {apiGroups: [policy], resources: [poddisruptionbudgets], verbs: [list]}
   - {apiGroups: [events.k8s.io], resources: [events], verbs: [list]}
   - {apiGroups: [argoproj.io], resources: [workflows], verbs: [get, list, watch]}
   - {apiGroups: [batch], resources: [jobs], verbs: [get]}

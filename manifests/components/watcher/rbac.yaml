@@ -21,7 +21,11 @@ rules:
   # The drain guard closes the validators' budgets, and creates one if they have none.
   - apiGroups: [policy]
     resources: [poddisruptionbudgets]
-    verbs: [get, list, create, patch, delete]
+    verbs: [get, list, watch, create, patch, delete]
+  # It closes them as soon as an object changes that a node needs.
+  - apiGroups: [""]
+    resources: [configmaps, persistentvolumeclaims, services]
+    verbs: [list, watch]
   # RBAC cannot restrict create requests by name.
   - apiGroups: [coordination.k8s.io]
     resources: [leases]

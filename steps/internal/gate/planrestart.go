@@ -3,6 +3,7 @@ package gate
 import (
 	"cmp"
 	"context"
+	"slices"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
@@ -10,7 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube/configcopy"
+	"github.com/rollcall-dev/rollcall/internal/kube/configmaps"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
@@ -81,7 +82,7 @@ func PlanRestart(
 	node := observed.NodeStates.ByOrdinal[validator.Ordinal]
 	restart := NewTransition(v1alpha1.TransitionRestart, observed.Height, node)
 	target := rollout.NewPlanner(session.Network, observed.NodeStates).RestartTarget(validator.Ordinal,
-		rollout.RestartRequest{DeploysTemplate: options.UseCurrentTemplate, NoRollback: options.NoRollback, ReplacesData: options.Purpose == precondition.Resync})
+		rollout.RestartRequest{DeploysTemplate: options.UseCurrentTemplate, NoRollback: options.NoRollback})
 	restart.FromRevision, restart.ToRevision, restart.NoRollback = target.FromRevision, target.ToRevision, target.NoRollback
 	switch {
 	case node.Pod == nil && !node.ExpectsPod && roster.IsAuxiliary(validator.Ordinal):
@@ -99,8 +100,8 @@ func PlanRestart(
 			WithAdvice("finish the scale-up first: %s", remedy.Scale(len(session.DesiredValidators)))
 	}
 	var err error
-	if options.Purpose == "" && !restart.NoRollback {
-		if restart.ConfigMaps, err = configcopy.Changed(ctx, session.ClientsOf(validator.Ordinal), node.Pod); err != nil {
+	if options.Purpose == "" {
+		if restart.ConfigMaps, err = editsToTry(ctx, session, observed.NodeStates, validator.Ordinal); err != nil {
 			return nil, err
 		}
 	}
@@ -113,6 +114,24 @@ func PlanRestart(
 		return restart, err
 	}
 	return restart, cmp.Or(checkDoubleSignSetting(ctx, session, observed, validator, restart), checkVolumeSetup(ctx, session, observed, validator, restart))
+}
+
+// editsToTry returns the ConfigMaps with whose present content a node has not worked yet.
+func editsToTry(ctx context.Context, session *step.Session, states *workload.NodeStates, ordinal int) ([]string, error) {
+	node := states.ByOrdinal[ordinal]
+	edited, err := session.RestartChecker(states).EditedConfigMaps(ctx, ordinal)
+	if err != nil || workload.IsReady(node.Pod) {
+		return edited, err
+	}
+	keeper := configmaps.NewKeeper(session.Clients, session.Network, states)
+	for _, name := range configmaps.CopiedNames(node.Pod) { // the pod may have failed on an edit that it has loaded without a run
+		if edit, err := keeper.ReadEdit(ctx, node.Cluster, name); err != nil {
+			return nil, err
+		} else if edit.CanRestore() && !slices.Contains(edited, name) {
+			edited = append(edited, name)
+		}
+	}
+	return edited, nil
 }
 
 // CheckKeyChangeRestart checks that a validator's pod can be restarted with the key in its Secret, and with nothing

@@ -53,6 +53,10 @@ func Scale(ctx context.Context, session *step.Session, nodeStates *workload.Node
 			})
 		}
 	}
+	if running := nodeStates.ExpectedValidators(); len(pods.Without(running)) > 0 && len(running) > 0 {
+		// A new pod shares a ConfigMap with all others or with none. Without this record, it would only count as older than an edit.
+		_ = session.ObserveConfigMaps(ctx, nodeStates, running[:1])
+	}
 	change := session.WorkloadWriteAuth()
 	change.CopySourceImage = nodeStates.CopySourceImage
 	changed, err = session.Workload.ScaleTo(ctx, pods, change)

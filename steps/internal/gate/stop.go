@@ -96,6 +96,9 @@ func (g *Gate) checkAndStop(ctx context.Context, request StopRequest, nodes rost
 	if err != nil {
 		return err
 	}
+	if err := g.session.ObserveConfigMaps(ctx, nodeStates, nodes); err != nil && request.Purpose == precondition.Restart {
+		return err // the rollback needs that record; any other pod only counts as older than the edit without it
+	}
 	stopper := deleter{gate: g, nodeStates: nodeStates, purpose: request.Purpose, recheck: haltRecheckOf(request)}
 	if !request.QuorumCheckedAt.IsZero() && !guardswitch.DisabledByTest("outdated-restart") {
 		stopper.deadline = request.QuorumCheckedAt.Add(MaxCheckAge + g.deadlineExtension)

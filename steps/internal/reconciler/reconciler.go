@@ -15,7 +15,6 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube/configcopy"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/plan/drift"
 	"github.com/rollcall-dev/rollcall/internal/state/lock"
@@ -46,8 +45,8 @@ type Options struct {
 	// several clusters, this keeps two watchers from overwriting each other's status again and again. It is nil for a
 	// single reconciliation.
 	Recorded *LastStatusWrite
-	// ConfigMapsCopiedAt is when a watcher last copied the nodes' ConfigMaps. It is nil for a single reconciliation.
-	ConfigMapsCopiedAt *time.Time
+	// Memo has the results of a watcher's earlier reconciliations. It is nil unless events report the changes of what the nodes need.
+	Memo *Memo
 	// IsWatcher is true for the frequent reconciliations of a watcher, which read only some of the Secrets each time.
 	IsWatcher bool
 }
@@ -84,6 +83,7 @@ type Outcome struct {
 
 	snapshot *census.Census // the snapshot of the pods and the chain; nil if none could be taken
 	token    int64          // the lock's fencing token on which the decision is based
+	memo     *Memo
 }
 
 // Named values for the last argument of updateDrainGuard and of checkReturnedKeys, which says whether a run is in
@@ -97,7 +97,9 @@ const (
 // repair, and for as long as the chain cannot tolerate the loss of a validator.
 func ReconcileOnce(ctx context.Context, s *step.Session, opts Options, runOperation OperationRunner) (Outcome, error) {
 	s.TolerateUnreadableClusters = true
+	opts.Memo = cmp.Or(opts.Memo, &Memo{})
 	outcome, err := detectDrift(ctx, s, opts)
+	outcome.memo = opts.Memo
 	needsRepair := err == nil && outcome.Ending == ""
 	outcome.updateDrainGuard(ctx, s, needsRepair)
 	switch {
@@ -181,19 +183,8 @@ func detectDrift(ctx context.Context, s *step.Session, opts Options) (outcome Ou
 		return outcome, err
 	}
 	annotateStatefulSets(ctx, s, outcome.snapshot.NodeStates, outcome.Report)
-	copyConfigMaps(ctx, s, outcome.snapshot, cmp.Or(opts.ConfigMapsCopiedAt, new(time.Time)))
+	trackConfigMaps(ctx, s, outcome.snapshot, opts.Memo)
 	return decideRepair(s, opts, outcome, lockAfter)
-}
-
-// copyConfigMaps keeps the content of the ConfigMaps with which the nodes work, for a rollback. It skips the pods that were proven at copiedAt,
-// which it advances once every ready pod is proven.
-func copyConfigMaps(ctx context.Context, s *step.Session, observed *census.Census, copiedAt *time.Time) {
-	proven := network.ProvenPods(s.Network, observed)
-	if err := configcopy.Record(ctx, s.Clients, proven, *copiedAt); err != nil {
-		s.Log.Debug("the nodes' ConfigMaps are not copied", "error", err) // doctor reports the missing permission
-	} else if len(proven) == len(observed.NodeStates.Pods()) {
-		*copiedAt = s.Now().Add(-time.Minute) // allows for the clocks of the Kubernetes nodes
-	}
 }
 
 // readDelegations reads the delegations of the validators that a repair might unstake: those that are not desired, or whose

@@ -72,9 +72,8 @@ func TestAKeyReturnsToItsOwnSecret(t *testing.T) {
 			require.Contains(t, network.KeyReturned(s.Network), c.report)
 			require.Equal(t, c.report == "", readyAfterHealthyCensus(s))
 			requireStopped(t, c.stopped, f.Kube)
-			running := &workload.NodeStates{ByOrdinal: map[int]workload.NodeState{0: {Pod: &corev1.Pod{}}}}
-			require.Equal(t, c.report == "", doubleSignRiskOfDrain(t.Context(), s, running) == "", "a drain is allowed")
-			require.Empty(t, doubleSignRiskOfDrain(t.Context(), s, &workload.NodeStates{}), "a stopped source blocks no drain")
+			running := &workload.NodeStates{Layout: s.Layout, ByOrdinal: map[int]workload.NodeState{0: {Pod: &corev1.Pod{}}}}
+			require.Equal(t, c.report == "", evictionRefusal(t, s, running, census.Validator{}) == "", "a drain is allowed")
 
 			require.NoError(t, f.Kube.CoreV1().Secrets("test").Delete(t.Context(), s.Layout.SecretName(0), metav1.DeleteOptions{}))
 			require.NoError(t, checkReturnedKeys(t.Context(), s, true))

@@ -2,26 +2,23 @@ package reconciler
 
 import (
 	"errors"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/apimachinery/pkg/util/intstr"
 	clienttesting "k8s.io/client-go/testing"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/census/verdict"
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/kube/pdb"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
-	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/plan/drift"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -38,8 +35,7 @@ func observeKeys(t *testing.T, s *step.Session, o Options) (blocked string) {
 	if len(c.KeyFindings(s.Network)) > 0 {
 		require.NotEqual(t, verdict.Healthy, network.EvaluateHealth(s.Network, c, verdict.Options{}).State)
 	}
-	s.ReadMesh(t.Context(), c)
-	return plan.DrainBlocker(s.Network, c, c.NodeStates, pdb.Budget{Selector: labels.Everything(), MaxUnavailable: new(intstr.FromInt32(1))})
+	return evictionRefusal(t, s, c.NodeStates, slices.DeleteFunc(slices.Clone(c.Validators), func(v census.Validator) bool { return v.KeyMismatch == "" })...)
 }
 
 func stalledBy(s *step.Session) string {
@@ -119,7 +115,10 @@ func TestAWatcherReadsOnlyTheSecretsThatNeedIt(t *testing.T) {
 		require.Contains(t, observeKeys(t, s, Options{}), "validator-2 must keep its pod", "the CronJob")
 		f.Kube.ClearActions()
 		require.Contains(t, observeKeys(t, s, watcher), "validator-2 must keep its pod")
-		require.Equal(t, 1, secretReads(f))
+		require.False(t, slices.ContainsFunc(f.Kube.Actions(), func(a clienttesting.Action) bool {
+			get, isGet := a.(clienttesting.GetAction)
+			return isGet && a.GetResource().Resource == "secrets" && get.GetName() != s.Layout.SecretName(2)
+		}))
 
 		f.Validators[2].SecretKeyNumber = 2
 		_, err := f.Kube.CoreV1().Secrets("test").Update(t.Context(), f.Validators[2].Secret(named(s.Layout.SecretName(2))), metav1.UpdateOptions{})

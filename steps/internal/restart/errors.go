@@ -13,11 +13,6 @@ var ErrInconclusive = errors.New("the restart is not proven yet")
 // ErrKubernetesNodeLost is an ErrInconclusive whose cause is a pod on an unreachable Kubernetes node.
 var ErrKubernetesNodeLost = fmt.Errorf("%w", ErrInconclusive)
 
-// errJailedAndSyncing reports that the validators were jailed before their restart, and that their new pods run but
-// have not synced. A rollback would be pointless: a jailed validator loses nothing by waiting, and the previous
-// revision did not keep it signing either.
-var errJailedAndSyncing = errors.New("its node has not synced yet")
-
 // errWrongRevision is the error of a rollback whose pod has another revision than the intended one.
 var errWrongRevision = errors.New("the pod has another revision")
 

@@ -3,6 +3,7 @@ package restart
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -54,6 +55,7 @@ type prover struct {
 	allNodes            roster.Ordinals // the batch, and other validators that got its template by accident
 	unprovenNodes       roster.Ordinals // the nodes of allNodes that are not proven yet
 	rejectedSettingsErr error           // set if a node has rejected its new settings, and runs with the previous settings
+	finding             error           // what the last poll has found wrong with the nodes, as opposed to an error of the poll itself
 	failingSince        time.Time       // since when a pod has been failing while no block is produced
 	allJailedBefore     bool            // every unproven validator was jailed before its restart
 	noBlocksVisible     bool            // at the last poll, the chain was halted or no node reported its state
@@ -67,11 +69,19 @@ type prover struct {
 	lastPods            map[int]*corev1.Pod // the pods at the last poll, by ordinal
 }
 
-// Prove waits until the validators' new pods sign. It returns the validators that are proven, those that are not, and
-// why the wait has failed. Both lists may include validators that got the new template by accident (see
-// RecordBystanders). err is also set if all nodes are proven, but a node has rejected its new settings and runs with
-// the previous settings.
-func (r *Runner) Prove(ctx context.Context, ordinals roster.Ordinals, options ProofOptions) (proven, unproven roster.Ordinals, err error) {
+// Proof is the result of Prove.
+type Proof struct {
+	// Proven and Unproven may include validators that got the new template by accident (see RecordBystanders).
+	Proven, Unproven roster.Ordinals
+	// Result is what the wait has shown about the unproven nodes as a whole.
+	Result transition.Result
+	// Err is why the wait has failed. It is also set if all nodes are proven, but a node has rejected its new settings and runs with
+	// the previous settings.
+	Err error
+}
+
+// Prove waits until the validators' new pods sign.
+func (r *Runner) Prove(ctx context.Context, ordinals roster.Ordinals, options ProofOptions) Proof {
 	p := &prover{Runner: r, Verifier: gate.NewVerifier(r.session, r.Timeouts), allNodes: ordinals, unprovenNodes: ordinals, options: options}
 	p.starts = r.NewStartTracker(p.Verifier)
 	limit := step.WaitLimit{Blocks: int64(3 * p.RequiredBlocks), MinDuration: r.StartTimeout()}
@@ -79,16 +89,22 @@ func (r *Runner) Prove(ctx context.Context, ordinals roster.Ordinals, options Pr
 	if len(roster.WithoutFollowers(ordinals)) == 0 {
 		waitingFor = "restarted followers to follow the chain"
 	}
-	err = r.WaitWithActions(ctx, waitingFor, limit, r.Timeouts.ReadyPoll, p.poll)
-	switch unexplained := step.IsWaitTimeout(err, waitingFor) && p.describePodErrors() == ""; {
-	case unexplained && p.noBlocksVisible && !p.batchHaltsChain:
-		err = p.haltMonitor.addDiagnosis(fault.New(fault.TimedOut, "%w: %w", ErrInconclusive, err))
-	case unexplained && p.allJailedBefore:
-		err = fault.New(fault.TimedOut, "%w: %w", errJailedAndSyncing, err)
+	err := r.WaitWithActions(ctx, waitingFor, limit, r.Timeouts.ReadyPoll, p.poll)
+	timedOut := step.IsWaitTimeout(err, waitingFor)
+	unexplained, result := timedOut && p.describePodErrors() == "", transition.Failed
+	switch {
 	case err == nil:
-		return p.allNodes, nil, p.rejectedSettingsErr
+		return Proof{Proven: p.allNodes, Result: transition.Proven, Err: p.rejectedSettingsErr}
+	case ctx.Err() != nil, !timedOut && !errors.Is(err, p.finding) && r.Baselines.AdviceFor(err).IsEmpty():
+		result = transition.Interrupted
+	case unexplained && p.noBlocksVisible && !p.batchHaltsChain:
+		result, err = transition.Inconclusive, p.haltMonitor.addDiagnosis(fault.New(fault.TimedOut, "%w: %w", ErrInconclusive, err))
+	case unexplained && p.allJailedBefore:
+		result, err = transition.JailedAndSyncing, fault.New(fault.TimedOut, "its node has not synced yet: %w", err)
+	case errors.Is(err, ErrInconclusive):
+		result = transition.Inconclusive
 	}
-	return p.allNodes.Without(p.unprovenNodes), p.unprovenNodes, r.session.AddRemoteSignerAdvice(err, p.startedNodes())
+	return Proof{p.allNodes.Without(p.unprovenNodes), p.unprovenNodes, result, r.session.AddRemoteSignerAdvice(err, p.startedNodes())}
 }
 
 // startedNodes returns the unproven nodes whose container has started. The other nodes cannot have failed for lack of a remote signer.
@@ -100,7 +116,7 @@ func (p *prover) startedNodes() roster.Ordinals {
 }
 
 // poll checks the unproven nodes once. It adds any change of pods to podActions, which the caller applies afterwards.
-func (p *prover) poll(ctx context.Context, blockMonitor *step.BlockMonitor, podActions *gate.PodActions) (_ step.PollResult, err error) {
+func (p *prover) poll(ctx context.Context, blockMonitor *step.BlockMonitor, podActions *gate.PodActions) (step.PollResult, error) {
 	if p.options.MoreRestarts != nil && blockMonitor.IsHaltSuspected() {
 		if err := p.extendBatch(ctx, podActions); err != nil {
 			return step.Failed(err), nil
@@ -109,6 +125,12 @@ func (p *prover) poll(ctx context.Context, blockMonitor *step.BlockMonitor, podA
 			return step.Waiting("the restart of further validators"), nil
 		}
 	}
+	outcome, err := p.checkNodes(ctx, blockMonitor, podActions)
+	p.finding = outcome.Failure
+	return outcome, err
+}
+
+func (p *prover) checkNodes(ctx context.Context, blockMonitor *step.BlockMonitor, podActions *gate.PodActions) (_ step.PollResult, err error) {
 	snapshot, censusErr := p.TakeCensus(ctx, p.unprovenNodes...)
 	var nodeStates *workload.NodeStates
 	switch {

@@ -62,7 +62,8 @@ func TestOnlyTheSameHistoryProvesARestart(t *testing.T) {
 			c.history.Adapter, c.history.pruned = g.session.Adapter, census.Endpoint(f.Network, 0)
 			var log strings.Builder
 			g.session.Adapter, g.session.Log = c.history, slog.New(slog.NewTextHandler(&log, nil))
-			proven, _, err := g.Prove(t.Context(), roster.Ordinals{0}, ProofOptions{})
+			proof := g.Prove(t.Context(), roster.Ordinals{0}, ProofOptions{})
+			proven, err := proof.Proven, proof.Err
 			require.Equal(t, c.proven, len(proven) == 1, err)
 			require.Equal(t, c.proven && c.history.hash == "", strings.Contains(log.String(), "cannot check"), log.String())
 			require.Equal(t, c.history.hash == "BB", errors.Is(err, gate.ErrOtherHistory), err)
@@ -121,7 +122,8 @@ func TestHowAProofEnds(t *testing.T) {
 			c.change(f)
 			g, began := New(f.Session(t), steptest.DefaultTimeouts), time.Now()
 			g.ResumesEarlierRun = c.inherited
-			_, left, err := g.Prove(t.Context(), roster.Ordinals{0}, c.options)
+			proof := g.Prove(t.Context(), roster.Ordinals{0}, c.options)
+			left, err := proof.Unproven, proof.Err
 			if c.text == "" {
 				require.NoError(t, err)
 				require.Empty(t, left)
@@ -162,7 +164,7 @@ func TestAProofYieldsToAnUpgradeThatHasStoppedOneNodeOfItsBatch(t *testing.T) {
 			s.Witnesses = []census.Witness{{Number: 1, Endpoint: steptest.ObserverEndpoint}}
 			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 			defer cancel()
-			_, _, err := New(s, steptest.DefaultTimeouts).Prove(ctx, roster.Ordinals{0, 1}, ProofOptions{})
+			err := New(s, steptest.DefaultTimeouts).Prove(ctx, roster.Ordinals{0, 1}, ProofOptions{}).Err
 			require.Equal(t, c.yields, errors.Is(err, ErrInconclusive) && fault.HasCode(err, fault.TimedOut) && ctx.Err() == nil, "%v", err)
 		})
 	}

@@ -407,23 +407,17 @@ func (r *Runner) ReconnectOthers(ctx context.Context) error {
 	}
 }
 
-// stallIfStillCutOff returns cause, the error of a wait. In one case, it wraps cause to mark the restarts as stalled,
-// which means that they need a user.
+// isCutOffForGood reports whether a node whose proof was inconclusive needs a user.
 //
 // Suppose that this run resumes the restarts or rollbacks of an earlier run, and the nodes are still cut off after
-// MaxRedials redials. Without the mark, the next run would resume the restarts and redial the nodes again, and so would
+// MaxRedials redials. Without a stall, the next run would resume the restarts and redial the nodes again, and so would
 // every run after it. Each of those runs would hold the network's lock, which the user needs to fix the problem.
-func (r *Runner) stallIfStillCutOff(unproven roster.Ordinals, cause error) error {
+func (r *Runner) isCutOffForGood(ordinal int) bool {
 	exhausted := len(r.redials.cutOffSince) > 0 && !r.redials.inProgress &&
 		slices.Contains(slices.Collect(maps.Values(r.redials.counts)), MaxRedials)
-	if !r.ResumesEarlierRun || !exhausted {
-		return cause
-	}
-	return step.NeedsUser(slices.DeleteFunc(unproven.Union(r.redials.unverifiedNodes), func(o int) bool {
-		record := r.PendingTransition(o)
-		rolledBack := transition.TraitsOf(record).IsRollback && r.LastCensus != nil && r.LastCensus.NodeStates.ByOrdinal[o].PodRevision == record.ToRevision
-		return !transition.IsPlainRestart(record) && !rolledBack
-	}), cause)
+	record := r.PendingTransition(ordinal)
+	rolledBack := transition.TraitsOf(record).IsRollback && r.LastCensus != nil && r.LastCensus.NodeStates.ByOrdinal[ordinal].PodRevision == record.ToRevision
+	return r.ResumesEarlierRun && exhausted && (transition.IsPlainRestart(record) || rolledBack)
 }
 
 // hasDisconnectedOthers reports whether a node that worked before the restarts seems cut off now: a validator is

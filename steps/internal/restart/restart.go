@@ -9,10 +9,8 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
-	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -103,46 +101,6 @@ func (r *Runner) VerifyOrRollBack(ctx context.Context, ordinals roster.Ordinals,
 	return cmp.Or(r.ReconnectOthers(ctx), err)
 }
 
-// verifyOrRollBackGroup waits for the proof of a group of nodes, and rolls back or stalls the nodes that fail.
-func (r *Runner) verifyOrRollBackGroup(ctx context.Context, ordinals roster.Ordinals, moreRestarts MoreRestarts) error {
-	defer r.session.RequireOnlyClustersOf(ordinals)()
-	proven, unproven, cause := r.Prove(ctx, ordinals, ProofOptions{MoreRestarts: moreRestarts})
-	if ctx.Err() != nil || cause != nil && !fault.HasCode(cause, fault.TimedOut) {
-		return cause // the next run continues
-	}
-	notTemplateFault := r.failedRegardlessOfTemplate(ctx, unproven)
-	if notTemplateFault {
-		cause = fault.New(fault.TimedOut, "%w: %w", errUnscheduled, cause)
-	}
-	if len(proven) > 0 {
-		if err := r.CompleteTransitions(ctx, proven, cause == nil || notTemplateFault || r.mustContinueRollout(cause)); err != nil {
-			return err
-		}
-	}
-	if len(unproven) == 0 {
-		return cause
-	}
-	if errors.Is(cause, ErrInconclusive) {
-		if templateSuspected, err := r.isTemplateSuspectedOfHalt(ctx, unproven); err != nil {
-			return err
-		} else if !templateSuspected {
-			return r.stallIfStillCutOff(unproven, cause)
-		}
-	}
-	if errors.Is(cause, errJailedAndSyncing) {
-		return step.NeedsUser(unproven, fault.New(fault.TimedOut, "%s is jailed and keeps its new pod", r.JoinNames(unproven)).Wrap(cause).
-			WithAdvice("if the node makes no progress, check its log and its remote signer, if any; %s once the node is synced; follow it with: %s",
-				remedy.Wait.WithText("reconcile completes the restart"), remedy.Status()))
-	}
-	switch restored, err := r.undoAccidentalRevision(ctx, unproven); {
-	case err != nil:
-		return err
-	case restored:
-		return r.verifyOrRollBackGroup(ctx, unproven, nil)
-	}
-	return r.rollBackOrStall(ctx, unproven, cause, notTemplateFault, moreRestarts != nil)
-}
-
 // mustContinueRollout reports whether a revision must reach the other validators, although one node has rejected the
 // revision's settings and runs with its previous settings. That is the case if the revision removes a halt height, the
 // height at which a node stops for an upgrade. If the rollout ended here, the other validators would keep the setting,
@@ -163,61 +121,10 @@ func (r *Runner) undoAccidentalRevision(ctx context.Context, failed roster.Ordin
 	if err != nil || !r.HasAccidentalRevision(ordinal, nodeStates.ByOrdinal[ordinal]) {
 		return false, err
 	}
-	if err := r.RecordFailure(ctx, nodeStates, failed, nil); err != nil {
+	if err := r.recordFailure(ctx, nodeStates, endings{ordinal: {BlamesRevision: true}}); err != nil {
 		return false, err
 	}
 	return true, r.RestoreRevision(ctx, ordinal)
-}
-
-// rollBackOrStall rolls back the failed restarts that allow it, and stalls the others. notTemplateFault is true if the
-// pods only failed to be scheduled in time (see failedRegardlessOfTemplate). halted is true if the batch began on a halted
-// chain.
-func (r *Runner) rollBackOrStall(ctx context.Context, unproven roster.Ordinals, cause error, notTemplateFault, halted bool) error {
-	nodeStates, err := r.ListNodeStates(ctx)
-	if err != nil {
-		return err
-	}
-	var toRollBack, failedWithNewRevision roster.Ordinals
-	for _, ordinal := range unproven {
-		record := r.PendingTransition(ordinal)
-		if transition.TestsNewRevision(record) && !r.onlyChangesWorkingHaltHeight(ctx, nodeStates, ordinal) {
-			failedWithNewRevision = append(failedWithNewRevision, ordinal)
-		} else if len(record.ConfigMaps) == 0 {
-			continue
-		}
-		if obstacle := r.rollbackObstacle(ctx, nodeStates, ordinal, record); obstacle != "" {
-			cause = fault.New(fault.TimedOut, "%w; %s", cause, obstacle)
-		} else if transition.CanRollBack(record) && r.RolloutPlanner(nodeStates).MayRollBackTo(ordinal, record.FromRevision) &&
-			!guardswitch.DisabledByTest("rollback") {
-			toRollBack = append(toRollBack, ordinal)
-		}
-	}
-	bystanders, err := r.recordFailedBystanders(ctx, toRollBack)
-	if err != nil {
-		return err
-	}
-	toRollBack = toRollBack.Union(bystanders)
-	if notTemplateFault && len(bystanders) == 0 {
-		// Do not mark the revision as failed. The rollback only ensures that the pod has a working revision once it is
-		// scheduled.
-		failedWithNewRevision = nil
-	}
-	if err := r.RecordFailure(ctx, nodeStates, failedWithNewRevision, toRollBack); err != nil {
-		return err
-	}
-	if len(toRollBack) > 0 {
-		cause = r.rollBack(ctx, nodeStates, toRollBack, cause)
-	}
-	if irreversible := unproven.Without(toRollBack); len(irreversible) > 0 && ctx.Err() == nil {
-		advice := r.failureAdvice(ctx, irreversible, cause)
-		if halted {
-			advice = remedy.New("%s; if the chain is still halted, find the cause with %s, then run: %s", advice, remedy.Doctor(),
-				remedy.Recover())
-		}
-		return step.NeedsUser(irreversible, fault.New(fault.TimedOut, "%s %s after the restart, which cannot be undone%s",
-			r.JoinNames(irreversible), r.DescribeFailure(irreversible, cause), r.jailStatus(irreversible[0])).Wrap(cause).WithAdvice("%s", advice))
-	}
-	return cause
 }
 
 // CompleteTransitions removes the transitions of proven nodes. batchSucceeded is false if another validator of the
@@ -259,24 +166,4 @@ func (r *Runner) CompleteTransitions(ctx context.Context, ordinals roster.Ordina
 // to sync.
 func (r *Runner) isOutsideConsensusSet(ordinal int) bool {
 	return r.LastCensus != nil && r.LastCensus.Get(ordinal) != nil && r.LastCensus.Get(ordinal).SetEntry == nil
-}
-
-// RecordFailure marks the new revisions of failedNodes as failed. In the same status update, it turns the transitions
-// of toRollBack into rollbacks.
-func (r *Runner) RecordFailure(ctx context.Context, nodeStates *workload.NodeStates, failedNodes, toRollBack roster.Ordinals) error {
-	if len(failedNodes)+len(toRollBack) == 0 {
-		return nil
-	}
-	var failedRevisions []string
-	for _, ordinal := range failedNodes {
-		failedRevisions = append(failedRevisions, r.RolloutPlanner(nodeStates).RevisionsOfSameChange(ordinal, r.PendingTransition(ordinal).ToRevision)...)
-	}
-	return r.UpdateStatus(ctx, func(vnet *v1alpha1.ValidatorNetwork) {
-		network.FailRollout(vnet, failedRevisions...)
-		for _, ordinal := range toRollBack {
-			record := network.TransitionOf(vnet, ordinal)
-			transition.ChangeKind(record, v1alpha1.TransitionRollback)
-			network.SetTransition(vnet, ordinal, record)
-		}
-	})
 }

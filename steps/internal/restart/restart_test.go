@@ -230,7 +230,7 @@ func TestTheRemedyOfAFailedRestart(t *testing.T) {
 	})
 	steptest.Run(t, "a jailing", func(t *testing.T, f *steptest.Fake) {
 		f.RecordRestart(0).JailHeight, f.Validators[0].Status = steptest.StartHeight+30, chain.Jailed
-		err := runnerOn(t, f).stallRollback(t.Context(), roster.Ordinals{0}, nil, errors.New("a crash"), errors.New("a crash"))
+		_, err := runnerOn(t, f).stallRollback(t.Context(), roster.Ordinals{0}, nil, errors.New("a crash"), errors.New("a crash"))
 		require.ErrorContains(t, err, "the chain has jailed it")
 		require.ErrorContains(t, err, "kubectl rollcall unjail validator-0")
 		require.NotContains(t, err.Error(), "remain")

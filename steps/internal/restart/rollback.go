@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/sethvargo/go-retry"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/backoff"
@@ -17,7 +16,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
 	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube/configcopy"
+	"github.com/rollcall-dev/rollcall/internal/kube/configmaps"
 	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
@@ -73,15 +72,21 @@ func (r *Runner) onlyChangesWorkingHaltHeight(ctx context.Context, nodeStates *w
 // rollbackAttempts bounds how often a pod may come back with the wrong revision.
 const rollbackAttempts = 3
 
-// rollBack restores the previous revision of validators whose rollback is recorded in the status. cause is why their
+// rollBack restores the previous revision and ConfigMaps of validators whose rollback is recorded in the status. cause is why their
 // restart has failed. rollBack returns an error even if the rollback works: that error wraps cause and ErrRolledBack.
 func (r *Runner) rollBack(ctx context.Context, nodeStates *workload.NodeStates, ordinals roster.Ordinals, cause error) error {
+	stalled, err := r.rollBackAndEnd(ctx, nodeStates, ordinals, cause)
+	return step.NeedsUser(stalled, r.withRestoredConfigMaps(err))
+}
+
+// rollBackAndEnd is rollBack without the report of the restored ConfigMaps. It returns the nodes that need a user.
+func (r *Runner) rollBackAndEnd(ctx context.Context, nodeStates *workload.NodeStates, ordinals roster.Ordinals, cause error) (stalled roster.Ordinals, _ error) {
 	names := r.JoinNames(ordinals)
 	for _, ordinal := range ordinals {
 		if upgrade := r.RolloutPlanner(nodeStates).UpgradeBlockingRollback(ordinal, r.PendingTransition(ordinal).ToRevision); upgrade != nil {
-			return step.NeedsUser(ordinals, fault.New(fault.TimedOut, "%s cannot be rolled back, because the previous revision predates upgrade %q",
+			return ordinals, fault.New(fault.TimedOut, "%s cannot be rolled back, because the previous revision predates upgrade %q",
 				names, upgrade.Name).Wrap(cause).
-				WithAdvice("%s", r.predatesUpgradeAdvice(ordinal, upgrade.Height)))
+				WithAdvice("%s", r.predatesUpgradeAdvice(ordinal, upgrade.Height))
 		}
 	}
 	r.session.Log.Warn("rolling back "+names, "error", cause, step.AlsoReturnedAttr)
@@ -89,34 +94,25 @@ func (r *Runner) rollBack(ctx context.Context, nodeStates *workload.NodeStates, 
 	if faulty := slices.DeleteFunc(slices.Clone(ordinals), r.isWorking); len(faulty) > 0 {
 		failed = faulty
 	}
-	change, fix := describeChange(r.PendingTransition(failed[0]))
-	proven, err := r.rollBackAndVerify(ctx, nodeStates, ordinals)
-	switch {
-	case err == nil:
-	case ctx.Err() != nil || fault.HasCode(err, fault.Transient) || fault.HasCode(err, fault.LockLost) ||
-		fault.HasCode(err, fault.Refused):
-		return err // the next run continues
-	case errors.Is(err, ErrInconclusive):
-		return r.stallIfStillCutOff(ordinals.Without(proven), err)
-	case errors.Is(err, errWrongRevision) && r.mayStillAvoidJail(ordinals):
-		return fault.New(fault.TimedOut, "%s keeps reverting the rollback of %s%s",
-			nodeStates.ByOrdinal[ordinals[0]].DescribeOtherWriter(), names, gate.JailCountdownSuffix(r.PendingTransition(ordinals[0]), r.LastCensus.Height)).
-			WithAdvice("suspend the tool that manages %s, or %s in its manifest; %s, which you can follow with: %s",
-				r.session.Layout.Workload(ordinals[0]), remedy.FixTemplate.WithText("revert the pod template"),
-				remedy.Wait.WithText("reconcile continues the rollback"), remedy.Status())
-	default:
-		return r.stallRollback(ctx, ordinals, proven, err, cause)
+	revertsRevision := r.PendingTransition(failed[0]).FromRevision != r.PendingTransition(failed[0]).ToRevision
+	proof, decided := r.rollBackAndVerify(ctx, nodeStates, ordinals)
+	switch stalled = decided.nodesWith(transition.Stall); {
+	case proof.Result == transition.Failed:
+		return r.stallRollback(ctx, ordinals, proof.Proven, proof.Err, cause)
+	case proof.Result != transition.Proven:
+		return stalled, proof.Err
 	}
+	change, fix := describeChange(revertsRevision, r.PendingTransition(failed[0]).ConfigMaps)
 	const batchSucceeded = false
 	if err := r.CompleteTransitions(ctx, ordinals, batchSucceeded); err != nil {
-		return err
+		return nil, err
 	}
 	if _, err := r.PauseRollouts(ctx); err != nil {
-		return err
+		return nil, err
 	}
 	if errors.Is(cause, errUnscheduled) {
 		r.session.RecordEvent(ctx, network.EventWarning, v1alpha1.EventUnscheduled, names+" keeps its previous revision: "+step.ErrorLine(cause))
-		return fault.New(fault.TimedOut, "%s %w before the pod template was tried: %w", names, ErrRolledBack, cause).
+		return nil, fault.New(fault.TimedOut, "%s %w before the pod template was tried: %w", names, ErrRolledBack, cause).
 			WithAdvice("check that the pods can be scheduled, then run: %s%s", remedy.Roll(), r.unjailAdvice(ordinals))
 	}
 	r.session.RecordEvent(ctx, network.EventWarning, v1alpha1.EventPutBack, names+" was rolled back: "+step.ErrorLine(cause))
@@ -131,7 +127,7 @@ func (r *Runner) rollBack(ctx context.Context, nodeStates *workload.NodeStates, 
 	if len(ordinals) > 1 {
 		conjunction = ", and the batch of " + names
 	}
-	return fault.New(fault.TimedOut, "%s %s with %s%s %w%s: %w",
+	return nil, fault.New(fault.TimedOut, "%s %s with %s%s %w%s: %w",
 		r.JoinNames(failed), r.DescribeFailure(failed, cause), change, conjunction, ErrRolledBack, r.jailStatus(failed[0]), cause).
 		WithAdvice("%s%s", advice, r.unjailAdvice(ordinals))
 }
@@ -147,26 +143,61 @@ func (r *Runner) isWorking(ordinal int) bool {
 }
 
 // rollBackAndVerify rolls nodes back, and waits until they sign. A node that the quorum needs now is rolled back only
-// after the other nodes sign again.
-func (r *Runner) rollBackAndVerify(ctx context.Context, nodeStates *workload.NodeStates, nodes roster.Ordinals) (proven roster.Ordinals, _ error) {
+// after the other nodes sign again. The endings are those of the nodes that do not sign.
+func (r *Runner) rollBackAndVerify(ctx context.Context, nodeStates *workload.NodeStates, nodes roster.Ordinals) (Proof, endings) {
+	var proven roster.Ordinals
 	for attempt := 1; len(nodes.Without(proven)) > 0; {
-		remaining := nodes.Without(proven)
-		err := r.revertWithRetries(ctx, remaining)
-		refused := gate.RefusalsIn(err).Nodes()
-		if err != nil && (len(refused) == 0 || len(refused) == len(remaining)) {
-			return proven, err
-		}
-		signing, _, err := r.Prove(ctx, remaining.Without(refused), ProofOptions{})
-		proven = proven.Union(signing)
-		if errors.Is(err, errWrongRevision) && attempt < rollbackAttempts {
+		proof := r.revertAndProve(ctx, nodes.Without(proven))
+		proven = proven.Union(proof.Proven)
+		proof.Proven, proof.Unproven = proven, nodes.Without(proven)
+		switch isOverwritten := errors.Is(proof.Err, errWrongRevision); {
+		case proof.Err == nil:
+			continue
+		case isOverwritten && attempt < rollbackAttempts:
 			attempt++
-			r.session.Warn(remedy.New("%s has reverted the rollback of %s; %s", nodeStates.ByOrdinal[remaining[0]].DescribeOtherWriter(),
-				r.JoinNames(remaining), hazard.SelfHealAdvice))
-		} else if err != nil {
-			return proven, err
+			r.session.Warn(remedy.New("%s has reverted the rollback of %s; %s", nodeStates.ByOrdinal[proof.Unproven[0]].DescribeOtherWriter(),
+				r.JoinNames(proof.Unproven), hazard.SelfHealAdvice))
+			continue
+		case isOverwritten && r.mayStillAvoidJail(nodes):
+			proof.Result, proof.Err = transition.Interrupted, r.overwrittenRollbackError(nodeStates, nodes)
 		}
+		decided, latest, err := r.decideEndings(ctx, &proof)
+		if attempt++; err == nil && len(decided.nodesWith(transition.Revert)) > 0 && attempt <= rollbackAttempts {
+			if err = r.recordFailure(ctx, latest, decided); err == nil {
+				continue
+			}
+		}
+		if err != nil {
+			proof.Result, proof.Err = transition.Interrupted, err
+		}
+		return proof, decided
 	}
-	return proven, nil
+	return Proof{Proven: proven, Result: transition.Proven}, nil
+}
+
+// revertAndProve makes one attempt at the rollback of the nodes that may stop now.
+func (r *Runner) revertAndProve(ctx context.Context, nodes roster.Ordinals) Proof {
+	err := r.revertWithRetries(ctx, nodes)
+	refused := gate.RefusalsIn(err).Nodes()
+	switch {
+	case err == nil, len(refused) > 0 && len(refused) < len(nodes):
+		proof := r.Prove(ctx, nodes.Without(refused), ProofOptions{})
+		if proof.Result == transition.JailedAndSyncing { // unlike a restart, a rollback has no better revision to wait for
+			proof.Result = transition.Failed
+		}
+		return proof
+	case ctx.Err() != nil || fault.HasCode(err, fault.Transient) || fault.HasCode(err, fault.LockLost) || fault.HasCode(err, fault.Refused):
+		return Proof{Result: transition.Interrupted, Err: err} // the next run continues
+	}
+	return Proof{Result: transition.Failed, Err: err}
+}
+
+func (r *Runner) overwrittenRollbackError(nodeStates *workload.NodeStates, nodes roster.Ordinals) error {
+	return fault.New(fault.TimedOut, "%s keeps reverting the rollback of %s%s",
+		nodeStates.ByOrdinal[nodes[0]].DescribeOtherWriter(), r.JoinNames(nodes), gate.JailCountdownSuffix(r.PendingTransition(nodes[0]), r.LastCensus.Height)).
+		WithAdvice("suspend the tool that manages %s, or %s in its manifest; %s, which you can follow with: %s",
+			r.session.Layout.Workload(nodes[0]), remedy.FixTemplate.WithText("revert the pod template"),
+			remedy.Wait.WithText("reconcile continues the rollback"), remedy.Status())
 }
 
 // mayStillAvoidJail reports whether another attempt at the rollback could save a validator from being jailed. That
@@ -181,9 +212,9 @@ func (r *Runner) mayStillAvoidJail(ordinals roster.Ordinals) bool {
 	})
 }
 
-// stallRollback completes the successful rollbacks of a batch, and marks the others as needing manual intervention.
+// stallRollback completes the successful rollbacks of a batch, and returns the other nodes, which need a user.
 // rollbackErr is the error of the rollback, and cause is the error that made the rollback necessary.
-func (r *Runner) stallRollback(ctx context.Context, batch, proven roster.Ordinals, rollbackErr, cause error) error {
+func (r *Runner) stallRollback(ctx context.Context, batch, proven roster.Ordinals, rollbackErr, cause error) (roster.Ordinals, error) {
 	// A node that still signs with the failed revision was not rolled back, because the quorum needs it. If other nodes
 	// of the batch are still broken, the user must run an operation to fix them, and this node's pending rollback would
 	// block that operation. So cancel this node's rollback.
@@ -191,20 +222,20 @@ func (r *Runner) stallRollback(ctx context.Context, batch, proven roster.Ordinal
 	if len(stillWorking) > 0 && len(batch.Without(proven.Union(stillWorking))) > 0 {
 		dropped, err := r.DropUnstartedTransitions(ctx, stillWorking)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		batch = batch.Without(dropped)
 	}
 	if remaining := batch.Without(proven); len(remaining) > 0 && len(proven) > 0 {
 		const batchSucceeded = false
 		if err := r.CompleteTransitions(ctx, proven, batchSucceeded); err != nil {
-			return err
+			return nil, err
 		}
 		batch = remaining
 	}
-	return step.NeedsUser(batch, fault.New(fault.TimedOut, "the rollback of %s failed%s: %w; it was needed because: %w",
+	return batch, fault.New(fault.TimedOut, "the rollback of %s failed%s: %w; it was needed because: %w",
 		r.JoinNames(batch), r.jailStatus(batch[0]), rollbackErr, cause).
-		WithAdvice("%s", r.failureAdvice(ctx, batch, rollbackErr)))
+		WithAdvice("%s", r.failureAdvice(ctx, batch, rollbackErr))
 }
 
 // predatesUpgradeAdvice returns the advice for a node whose previous revision predates the chain upgrade at height.
@@ -238,7 +269,7 @@ func (r *Runner) RevertPods(ctx context.Context, ordinals roster.Ordinals) error
 		if err != nil {
 			return err
 		}
-		record, nodeState := r.PendingTransition(ordinal), nodeStates.ByOrdinal[ordinal]
+		record := r.PendingTransition(ordinal)
 		record.ToRevision, err = r.restoreTemplate(ctx, nodeStates, ordinal, record.ToRevision)
 		if fault.HasCode(err, fault.Config) || fault.HasCode(err, fault.Refused) {
 			refused[ordinal] = err
@@ -246,7 +277,7 @@ func (r *Runner) RevertPods(ctx context.Context, ordinals roster.Ordinals) error
 		} else if err != nil {
 			return err
 		}
-		if record.Pod, err = r.podToRevert(ctx, ordinal, nodeState, record); err != nil {
+		if record.Pod, err = r.podToRevert(ctx, nodeStates, ordinal, record); err != nil {
 			return err
 		}
 		if err := r.BeginTransitions(ctx, map[int]*v1alpha1.Transition{ordinal: record}); err != nil {
@@ -265,15 +296,18 @@ func (r *Runner) RevertPods(ctx context.Context, ordinals roster.Ordinals) error
 }
 
 // podToRevert returns the UID of the pod that a rollback deletes.
-func (r *Runner) podToRevert(ctx context.Context, ordinal int, node workload.NodeState, record *v1alpha1.Transition) (string, error) {
-	switch {
+func (r *Runner) podToRevert(ctx context.Context, nodeStates *workload.NodeStates, ordinal int, record *v1alpha1.Transition) (string, error) {
+	switch node := nodeStates.ByOrdinal[ordinal]; {
 	case node.Pod == nil:
 	case node.PodRevision != record.ToRevision:
 		return string(node.Pod.UID), nil
 	case len(record.ConfigMaps) > 0 && (record.Before == nil || !node.Pod.CreationTimestamp.Equal(record.Before.PodCreated)):
-		// The pod is recorded before the ConfigMaps are restored, because nothing shows afterwards which content it has loaded.
-		if edited, err := configcopy.Differs(ctx, r.session.ClientsOf(ordinal), record.ConfigMaps); edited || err != nil {
-			return string(node.Pod.UID), err
+		// The pod is recorded while a ConfigMap still has its edit, so that a later run does not delete the next pod too.
+		keeper := configmaps.NewKeeper(r.session.Clients, r.session.Network, nodeStates)
+		for _, name := range record.ConfigMaps {
+			if edit, err := keeper.ReadEdit(ctx, node.Cluster, name); err != nil || edit.CanRestore() {
+				return string(node.Pod.UID), err
+			}
 		}
 	case gate.OldPodStillExists(node, record):
 		return "", nil // the failed restart never deleted the pod
@@ -281,38 +315,19 @@ func (r *Runner) podToRevert(ctx context.Context, ordinal int, node workload.Nod
 	return record.Pod, nil
 }
 
-// restoreConfigMaps undoes the edits of ConfigMaps that the nodes have failed with.
-func (r *Runner) restoreConfigMaps(ctx context.Context, ordinals roster.Ordinals) error {
-	for _, ordinal := range ordinals {
-		for _, name := range r.PendingTransition(ordinal).ConfigMaps {
-			if err := r.session.LockHold.Check(ctx); err != nil {
-				return err
-			}
-			switch err := configcopy.Restore(ctx, r.session.ClientsOf(ordinal), name); {
-			case apierrors.IsForbidden(err): // the previous pod template may be enough
-				r.session.Warn(remedy.New("ConfigMap %s is not rolled back, because the network's Role does not name it: %s", name, remedy.ApplyRBAC()))
-			case err != nil:
-				return err
-			}
-		}
+// describeChange returns what a rollback has undone, and how the user can fix it.
+func describeChange(revertsRevision bool, configMaps []string) (change string, fix remedy.Advice) {
+	const template = "the new pod template"
+	edit := "the edit of ConfigMap " + fault.JoinNames(configMaps)
+	switch {
+	case revertsRevision && len(configMaps) == 0:
+		return template, remedy.FixTemplate.WithText("fix the pod template").Advice()
+	case revertsRevision:
+		edit = template + " and " + edit
+	case len(configMaps) == 0:
+		edit = "an earlier edit of its ConfigMaps"
 	}
-	return nil
-}
-
-// describeChange returns what a rollback undoes, and how the user can fix it.
-func describeChange(rollback *v1alpha1.Transition) (change string, fix remedy.Advice) {
-	if len(rollback.ConfigMaps) == 0 {
-		return "the new pod template", remedy.FixTemplate.WithText("fix the pod template").Advice()
-	}
-	var copies []string
-	for _, name := range rollback.ConfigMaps {
-		copies = append(copies, configcopy.RejectedName(name))
-	}
-	change = "the edit of ConfigMap " + fault.JoinNames(rollback.ConfigMaps)
-	if rollback.FromRevision != rollback.ToRevision {
-		change = "the new pod template and " + change
-	}
-	return change, remedy.New("%s (the rejected content is in ConfigMap %s)", remedy.FixTemplate.WithText("fix the change"), fault.JoinNames(copies))
+	return edit, remedy.FixTemplate.WithText("fix the change").Advice()
 }
 
 // restoreTemplate makes a node's StatefulSet create pods of an earlier revision. It returns the name under which the

@@ -13,6 +13,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
@@ -27,12 +28,13 @@ type Runner struct {
 
 	session          *step.Session
 	redials          redialState
-	signingPods      []types.UID       // the pods that this run has seen sign
-	unscheduledNodes roster.Ordinals   // the chain nodes whose pods could not be scheduled at the last poll
-	syncedPods       map[int]syncedPod // by ordinal: the new pods whose chain nodes have synced
+	signingPods      []types.UID              // the pods that this run has seen sign
+	unscheduledNodes roster.Ordinals          // the chain nodes whose pods could not be scheduled at the last poll
+	syncedPods       map[int]syncedPod        // by ordinal: the new pods whose chain nodes have synced
+	restored         map[string]remedy.Advice // by cluster and name: what to report about each ConfigMap that a rollback has restored
 }
 
 // New returns a Runner for new restarts. To finish the restarts of an earlier run instead, set its ResumesEarlierRun.
 func New(session *step.Session, timeouts readiness.Timeouts) *Runner {
-	return &Runner{Gate: gate.New(session, timeouts), session: session, syncedPods: map[int]syncedPod{}}
+	return &Runner{Gate: gate.New(session, timeouts), session: session, syncedPods: map[int]syncedPod{}, restored: map[string]remedy.Advice{}}
 }

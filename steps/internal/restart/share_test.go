@@ -50,7 +50,8 @@ func TestARestartedValidatorMustSignAboutAsWellAsBefore(t *testing.T) {
 			for o, v := range f.Validators[1:] {
 				v.Signs = func(height int64) bool { return signs(c.others, height+int64(o)) }
 			}
-			proven, _, err := runnerOn(t, f).Prove(t.Context(), roster.Ordinals{0}, ProofOptions{})
+			proof := runnerOn(t, f).Prove(t.Context(), roster.Ordinals{0}, ProofOptions{})
+			proven, err := proof.Proven, proof.Err
 			if c.proven {
 				require.NoError(t, err)
 				return

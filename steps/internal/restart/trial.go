@@ -36,15 +36,23 @@ import (
 // statusDelay is how long the kubelet may take to report a container that has ended.
 const statusDelay = 5 * time.Second
 
+// defaultTrialSeconds is the trial of a change outside devnets. Five blocks alone would miss a crash in the first minute.
+const defaultTrialSeconds = 60
+
 // SetTrialPeriod sets in record how long the new pod must stay ready. isFirst is true until another node of this
 // rolling restart has passed its trial with the template. The first trial can be longer than minReadySeconds: it also
-// covers spec.safety.trialSeconds, and the time in which a changed probe could fail.
+// covers spec.safety.trialSeconds or its default, and the time in which a changed probe could fail.
 func SetTrialPeriod(ctx context.Context, session *step.Session, nodeStates *workload.NodeStates, ordinal int, record *v1alpha1.Transition, isFirst bool) error {
 	record.TrialSeconds = nodeStates.ByOrdinal[ordinal].MinReadySeconds
 	if !isFirst || guardswitch.DisabledByTest("trial") {
 		return nil
 	}
-	record.TrialSeconds = max(record.TrialSeconds, session.Network.Spec.Safety.TrialSeconds)
+	configured := session.Network.Spec.Safety.TrialSeconds
+	deploysChange := record.FromRevision != record.ToRevision || len(record.ConfigMaps) > 0
+	if configured == 0 && deploysChange && !session.Network.IsDisposable() && !roster.IsFollower(ordinal) {
+		configured = defaultTrialSeconds
+	}
+	record.TrialSeconds = max(record.TrialSeconds, configured)
 	if record.FromRevision == record.ToRevision {
 		return nil
 	}

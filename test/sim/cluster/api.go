@@ -53,6 +53,9 @@ func (c *Cluster) Create(r Resource, o Object, opts Options) (Object, error) {
 		c.Changed(Change{Resource: r, New: o})
 		return o, nil
 	}
+	if r == Pods && c.DeniesPods {
+		return nil, apierrors.NewForbidden(r.group(), o.GetName(), errors.New(`admission webhook "policy" denied the request`))
+	}
 	if c.Get(r, o.GetName()) != nil {
 		return nil, apierrors.NewAlreadyExists(r.group(), o.GetName())
 	}
@@ -76,6 +79,9 @@ func (c *Cluster) Update(r Resource, o Object, opts Options) (Object, error) {
 
 // Patch applies a merge patch or a strategic merge patch.
 func (c *Cluster) Patch(r Resource, name string, kind types.PatchType, raw []byte, opts Options) (Object, error) {
+	if r == ConfigMaps && (kind == types.JSONPatchType || kind == types.ApplyPatchType) {
+		return c.patchConfigMap(name, kind, raw, opts)
+	}
 	var patch document
 	if err := utiljson.Unmarshal(raw, &patch); err != nil {
 		return nil, apierrors.NewBadRequest(err.Error())

@@ -33,6 +33,9 @@ const (
 	Secrets      Resource = "secrets"
 	ConfigMaps   Resource = "configmaps"
 	Claims       Resource = "persistentvolumeclaims"
+	Services     Resource = "services"
+	DaemonSets   Resource = "daemonsets"
+	CronJobs     Resource = "cronjobs"
 	Nodes        Resource = "nodes"
 	StatefulSets Resource = "statefulsets"
 	Deployments  Resource = "deployments"
@@ -67,6 +70,10 @@ type Cluster struct {
 	ReplicaSetDeletes func(*corev1.Pod)
 	// Fail reports an error in the model itself.
 	Fail func(error)
+	// DeniesPods is true if admission control denies every new pod.
+	DeniesPods bool
+	// ShowsServices lets the runs get Services.
+	ShowsServices bool
 	// NodeOptions must be set before the first pod is created.
 	NodeOptions NodeOptions
 

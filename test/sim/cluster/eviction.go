@@ -9,35 +9,43 @@ import (
 	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
 )
 
-// MayEvict reports whether the budgets allow the eviction of a pod. Every budget has a numeric
-// maxUnavailable, and the policy IfHealthyBudget.
+// MayEvict reports whether the budgets allow the eviction of a pod. Each limit is a number.
 func (c *Cluster) MayEvict(p *corev1.Pod) bool {
 	for _, b := range all[*policyv1.PodDisruptionBudget](c, Budgets) {
-		covers := labels.SelectorFromSet(b.Spec.Selector.MatchLabels)
-		if !covers.Matches(labels.Set(p.Labels)) {
+		covers, err := metav1.LabelSelectorAsSelector(b.Spec.Selector)
+		policy := b.Spec.UnhealthyPodEvictionPolicy
+		if err != nil || !covers.Matches(labels.Set(p.Labels)) || !podutil.IsPodReady(p) && policy != nil && *policy == policyv1.AlwaysAllow {
 			continue
 		}
-		unavailable := 0
-		for _, set := range c.AllStatefulSets() {
-			if covers.Matches(labels.Set(set.Spec.Template.Labels)) {
-				unavailable += int(*set.Spec.Replicas)
-			}
-		}
-		for _, d := range all[*appsv1.Deployment](c, Deployments) {
-			if covers.Matches(labels.Set(d.Spec.Template.Labels)) {
-				unavailable += int(*d.Spec.Replicas)
-			}
-		}
+		remaining := 0
 		for _, other := range c.AllPods() {
 			if other != p && other.DeletionTimestamp == nil && podutil.IsPodReady(other) && covers.Matches(labels.Set(other.Labels)) {
-				unavailable--
+				remaining++
 			}
 		}
-		if unavailable > b.Spec.MaxUnavailable.IntValue() {
+		switch {
+		case b.Spec.MinAvailable != nil && remaining >= b.Spec.MinAvailable.IntValue():
+		case b.Spec.MaxUnavailable != nil && remaining >= c.replicas(covers)-b.Spec.MaxUnavailable.IntValue():
+		default:
 			return false
 		}
 	}
 	return true
+}
+
+// replicas returns how many pods the workloads with matching templates should have.
+func (c *Cluster) replicas(covers labels.Selector) (sum int) {
+	for _, set := range c.AllStatefulSets() {
+		if covers.Matches(labels.Set(set.Spec.Template.Labels)) {
+			sum += int(*set.Spec.Replicas)
+		}
+	}
+	for _, d := range all[*appsv1.Deployment](c, Deployments) {
+		if covers.Matches(labels.Set(d.Spec.Template.Labels)) {
+			sum += int(*d.Spec.Replicas)
+		}
+	}
+	return sum
 }
 
 // Evict deletes a pod, whatever the budgets allow.

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	eventsv1 "k8s.io/api/events/v1"
 	policyv1 "k8s.io/api/policy/v1"
@@ -31,6 +32,11 @@ import (
 
 var kinds = map[Resource]schema.GroupVersionKind{
 	Pods:         corev1.SchemeGroupVersion.WithKind("Pod"),
+	ConfigMaps:   corev1.SchemeGroupVersion.WithKind("ConfigMap"),
+	Claims:       corev1.SchemeGroupVersion.WithKind("PersistentVolumeClaim"),
+	Services:     corev1.SchemeGroupVersion.WithKind("Service"),
+	DaemonSets:   appsv1.SchemeGroupVersion.WithKind("DaemonSet"),
+	CronJobs:     batchv1.SchemeGroupVersion.WithKind("CronJob"),
 	Secrets:      corev1.SchemeGroupVersion.WithKind("Secret"),
 	StatefulSets: appsv1.SchemeGroupVersion.WithKind("StatefulSet"),
 	Deployments:  appsv1.SchemeGroupVersion.WithKind("Deployment"),
@@ -109,7 +115,7 @@ func (c *connection) RoundTrip(r *http.Request) (_ *http.Response, err error) {
 		err = apierrors.NewNotFound(q.resource.group(), q.name)
 	case strings.HasPrefix(r.URL.Path, "/api/v1/"+string(Nodes)), r.URL.Path == "/api/v1/"+string(Volumes):
 		response, err = c.serveNodes(r)
-	case r.Method == http.MethodGet && (q.resource == "services" || q.resource == Claims || gitOpsSettings.MatchString(r.URL.Path)):
+	case r.Method == http.MethodGet && c.cluster.hides(q):
 		err = forbidden(q.resource) // a run's Role denies that
 	case !namespaced || !known:
 		err = c.cluster.unsupported(r.Method + " " + r.URL.Path)
@@ -128,6 +134,21 @@ func (c *connection) RoundTrip(r *http.Request) (_ *http.Response, err error) {
 		return respond(int(status.Code), runtime.ContentTypeJSON, body), err
 	}
 	return response, err
+}
+
+// hides reports whether a read is denied.
+func (c *Cluster) hides(q request) bool {
+	return !q.wantsMetadata() && (q.resource == Services && !c.ShowsServices || q.resource == Claims) || gitOpsSettings.MatchString(q.URL.Path)
+}
+
+func (q request) wantsMetadata() bool {
+	return strings.Contains(q.Header.Get("Accept"), "as=PartialObjectMetadata")
+}
+
+func metadataOf(o Object) *metav1.PartialObjectMetadata {
+	partial := meta.AsPartialObjectMetadata(o)
+	partial.SetGroupVersionKind(metav1.SchemeGroupVersion.WithKind("PartialObjectMetadata"))
+	return partial
 }
 
 func respond(code int, contentType string, body []byte) *http.Response {
@@ -158,6 +179,15 @@ func (c *connection) serveRead(q request) (*http.Response, error) {
 	if query.Get("watch") == "true" {
 		return c.serveWatch(q, s)
 	}
+	if q.wantsMetadata() {
+		list := metav1.PartialObjectMetadataList{ListMeta: metav1.ListMeta{ResourceVersion: strconv.Itoa(c.cluster.version)}}
+		list.SetGroupVersionKind(metav1.SchemeGroupVersion.WithKind("PartialObjectMetadataList"))
+		for _, o := range c.cluster.list(s) {
+			list.Items = append(list.Items, *metadataOf(o))
+		}
+		body, err := json.Marshal(list)
+		return respond(http.StatusOK, runtime.ContentTypeJSON, body), err
+	}
 	list, err := q.resource.empty("List")
 	if err != nil {
 		return nil, err
@@ -185,7 +215,10 @@ func (c *connection) serveWatch(q request, s selection) (*http.Response, error) 
 		w.events <- event{watch.Bookmark, bookmark}
 	}
 	response := respond(http.StatusOK, q.resource.contentType(), nil)
-	response.Body = &stream{watcher: w, cancel: cancel}
+	if q.wantsMetadata() {
+		response.Header.Set("Content-Type", runtime.ContentTypeJSON)
+	}
+	response.Body = &stream{watcher: w, cancel: cancel, onlyMetadata: q.wantsMetadata()}
 	return response, nil
 }
 
@@ -194,6 +227,8 @@ type stream struct {
 	*watcher
 	cancel context.CancelFunc
 	buffer bytes.Buffer
+	// onlyMetadata is true for the watch of a metadata informer.
+	onlyMetadata bool
 }
 
 // Read implements io.Reader.
@@ -212,6 +247,9 @@ func (s *stream) Read(p []byte) (int, error) {
 }
 
 func (s *stream) encode(e event) error {
+	if s.onlyMetadata {
+		return json.NewEncoder(&s.buffer).Encode(metav1.WatchEvent{Type: string(e.kind), Object: runtime.RawExtension{Object: metadataOf(e.object)}})
+	}
 	raw, err := s.resource.encode(e.object)
 	if err != nil {
 		return err

@@ -135,6 +135,7 @@ func (e *examination) run(ctx context.Context, networkName string) {
 	e.checkAdmission(ctx)
 	if hasNetwork {
 		e.checkChainNodes(ctx)
+		e.checkBlockedDrains(ctx)
 		e.checkContainers(ctx)
 		e.checkReconciler(ctx)
 		e.checkLock(ctx)

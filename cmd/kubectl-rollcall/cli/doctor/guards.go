@@ -9,17 +9,17 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/checkup"
 	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/admission"
 	"github.com/rollcall-dev/rollcall/internal/kube/pdb"
+	"github.com/rollcall-dev/rollcall/internal/rbac"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
-
-const disposableAnnotation = "rollcall.dev/disposable"
 
 // checkGuards checks that the validators are protected from other tools and from node drains.
 func (e *examination) checkGuards(ctx context.Context) {
@@ -30,6 +30,10 @@ func (e *examination) checkGuards(ctx context.Context) {
 	for _, cluster := range slices.Sorted(maps.Keys(byCluster)) {
 		e.checkGuard(ctx, cluster, byCluster[cluster])
 		e.checkBudgets(ctx, cluster)
+		if rbac.LacksNodeReader(ctx, e.session.Clients.ForCluster(cluster)) {
+			e.reportWithFix(diag.Scheduling, map[bool]diag.Severity{false: diag.Warning, true: diag.Info}[e.network.IsDisposable()],
+				remedy.New("as a cluster administrator: %s", e.pluginCommand(remedy.ApplyRBAC())), "%s%s", rbac.CannotReadNodes, kube.ClusterSuffix(cluster))
+		}
 	}
 }
 
@@ -71,7 +75,7 @@ func (e *examination) checkGuard(ctx context.Context, cluster string, validators
 		e.report(diag.Guard, diag.Unknown, "not checked%s: the check is a dry run, for which you need permission to delete %s", suffix, guarded[0])
 	case err != nil:
 		e.report(diag.Guard, diag.Unknown, "not checked%s: %v", suffix, err)
-	case e.network.Annotations[disposableAnnotation] == "true" && !admission.IsGuardMissing(ctx, clients):
+	case e.network.IsDisposable() && !admission.IsGuardMissing(ctx, clients):
 		e.report(diag.Guard, diag.Info, "the network is disposable, so its validators%s may be deleted or scaled to 0", suffix)
 	default:
 		e.reportWithFix(diag.Guard, diag.Failed, remedy.ForceCRDs().Advice().InCluster(cluster), "%s%s", admission.MissingGuard, suffix)
@@ -97,9 +101,9 @@ func (e *examination) checkBudgets(ctx context.Context, cluster string) {
 		e.report(diag.NodeDrains, diag.Unknown, "not checked%s: %s", suffix, step.ErrorLine(err))
 		return
 	}
-	gaps, missing := coverage.Gaps(), coverage.MissingBudgets()
+	gaps, missing := coverage.Gaps(ctx), coverage.MissingBudgets()
 	for _, gap := range gaps {
-		e.reportWithFix(diag.NodeDrains, diag.Failed, gap.Advice.InCluster(cluster), "%s", gap.Message)
+		e.reportWithFix(diag.NodeDrains, gap.Severity, gap.Advice.InCluster(cluster), "%s", gap.Message)
 	}
 	switch {
 	case len(missing) > 0:
@@ -107,5 +111,24 @@ func (e *examination) checkBudgets(ctx context.Context, cluster string) {
 			"reconcile has not created PodDisruptionBudget %s%s yet, so a drain can halt the chain", fault.JoinNames(missing), suffix)
 	case len(gaps) == 0 && len(coverage.Guarded) > 0:
 		e.report(diag.NodeDrains, diag.OK, "PodDisruptionBudget %s%s is guarded", fault.JoinNames(coverage.Guarded), suffix)
+	}
+}
+
+// checkBlockedDrains needs the census. A budget may be closed because of another check, which then has its own row.
+func (e *examination) checkBlockedDrains(ctx context.Context) {
+	if e.workloads == nil {
+		return
+	}
+	for _, block := range e.snapshot.Run(ctx, checkup.BlockedDrains) {
+		hasOwnRow := func(f diag.Finding) bool {
+			return f.Check == block.Check && f.Severity >= min(block.Severity, diag.Warning)
+		}
+		if block.Check != diag.NodeDrains && slices.ContainsFunc(e.checks, hasOwnRow) || block.Severity == diag.Unknown && slices.ContainsFunc(e.checks, hasOwnRow) {
+			continue
+		}
+		if block.Check = diag.NodeDrains; block.Severity >= diag.Warning {
+			e.checks = slices.DeleteFunc(e.checks, func(f diag.Finding) bool { return f.Check == diag.NodeDrains && f.Severity == diag.OK })
+		}
+		e.add(block)
 	}
 }

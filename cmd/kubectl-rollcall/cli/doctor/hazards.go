@@ -8,6 +8,8 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/checkup"
 	"github.com/rollcall-dev/rollcall/internal/diag"
+	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/kube/configmaps"
 	"github.com/rollcall-dev/rollcall/internal/rbac"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
@@ -22,6 +24,19 @@ func (e *examination) checkHazards(ctx context.Context) {
 		e.add(diag.New(diag.NodeSettings, diag.Warning, "%s", edited).WithAdvice(edited.Advice()))
 	}
 	e.checkConfigMapRollback(ctx)
+	e.checkConfigMapCopies(ctx)
+}
+
+// checkConfigMapCopies reports the copies that reconcile has not deleted, for which it may lack the permission.
+func (e *examination) checkConfigMapCopies(ctx context.Context) {
+	keeper := configmaps.NewKeeper(e.session.Clients, e.network, e.workloads)
+	for _, cluster := range keeper.Clusters() {
+		obsolete, _ := keeper.FindObsolete(ctx, cluster) // a user who cannot list ConfigMaps could not delete them either
+		for _, duplicate := range obsolete {
+			e.reportWithFix(diag.SettingsCopies, map[bool]diag.Severity{false: diag.Warning, true: diag.Failed}[duplicate.HasKey], e.pluginCommand(remedy.ApplyRBAC()),
+				"the copy %s%s must be deleted: %s", duplicate.Name, kube.ClusterSuffix(cluster), duplicate.Reason)
+		}
+	}
 }
 
 // checkConfigMapRollback reports a Role that does not let a rollback restore the nodes' ConfigMaps.
@@ -36,6 +51,6 @@ func (e *examination) checkConfigMapRollback(ctx context.Context) {
 	}
 	if covers, _ := validation.Covers(role.Rules, needed); !covers {
 		e.reportWithFix(diag.Rollback, diag.Warning, e.pluginCommand(remedy.ApplyRBAC()),
-			"a rollback could not restore the nodes' ConfigMaps, because Role %s does not name them", role.Name)
+			"Role %s does not let Rollcall copy and restore the nodes' ConfigMaps, or delete the copies", role.Name)
 	}
 }

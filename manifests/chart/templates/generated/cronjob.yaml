@@ -51,6 +51,12 @@ rules:
   - patch
   - delete
 - apiGroups:
+  - ""
+  resources:
+  - configmaps
+  verbs:
+  - list
+- apiGroups:
   - batch
   resources:
   - jobs

@@ -47,9 +47,19 @@ rules:
   verbs:
   - get
   - list
+  - watch
   - create
   - patch
   - delete
+- apiGroups:
+  - ""
+  resources:
+  - configmaps
+  - persistentvolumeclaims
+  - services
+  verbs:
+  - list
+  - watch
 - apiGroups:
   - coordination.k8s.io
   resources:

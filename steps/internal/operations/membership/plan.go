@@ -13,6 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/checkup"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -154,6 +155,10 @@ func checkPlan(ctx context.Context, s *step.Session, observed *census.Census, sc
 	scalePlan.AddDomainForecasts(change.ResultingSet())
 	if err := change.CheckBeforeScheduling(); err != nil {
 		return err
+	}
+	if !scalePlan.Empty() {
+		snapshot := checkup.Snapshot{Checker: s.RestartChecker(observed.NodeStates), Census: observed}
+		scalePlan.Warnings = append(scalePlan.Warnings, checkup.PlanWarnings(snapshot.Run(ctx, checkup.DrainsBlockedBy(scalePlan, change)))...)
 	}
 	if !operation.Get(s.Common.Operation).OnlyStakes() && !observed.NodeStates.IsScaledExternally() {
 		if err := checkPeersStayConnected(ctx, s, observed, observed.NodeStates.ValidatorsAfterScaling(s.DesiredValidators)); err != nil {

@@ -360,8 +360,9 @@ func mightBeVoting(observed *census.Census, ordinal int, nodeState workload.Node
 // awaitSignaturesOrStall waits for the restarted validators' signatures, and stalls the transitions of those that do not sign.
 func (r *recovery) awaitSignaturesOrStall(ctx context.Context, batch roster.Ordinals) error {
 	height := r.PendingTransition(batch[0]).Height
-	proven, unproven, cause := r.Prove(ctx, batch, restart.ProofOptions{Abort: r.newAbortCheck(height)})
-	if ctx.Err() != nil || cause != nil && !fault.HasCode(cause, fault.TimedOut) {
+	proof := r.Prove(ctx, batch, restart.ProofOptions{Abort: r.newAbortCheck(height)})
+	proven, unproven, cause := proof.Proven, proof.Unproven, proof.Err
+	if proof.Result == transition.Interrupted {
 		return cause // the next run continues
 	}
 	if len(proven) > 0 {
@@ -376,7 +377,7 @@ func (r *recovery) awaitSignaturesOrStall(ctx context.Context, batch roster.Ordi
 			return true
 		}
 		canCompare := height > 0 || roster.IsFollower(unproven[0])
-		return canCompare && !errors.Is(cause, restart.ErrInconclusive) && r.isAnyNodeAbove(ctx, batch.Union(r.session.DesiredValidators), height)
+		return canCompare && proof.Result != transition.Inconclusive && r.isAnyNodeAbove(ctx, batch.Union(r.session.DesiredValidators), height)
 	}
 	switch {
 	case len(unproven) == 0, !r.Baselines.AdviceFor(cause).IsEmpty():

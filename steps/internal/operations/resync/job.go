@@ -347,34 +347,10 @@ func (r *jobReplacer) removeRequest(ctx context.Context) error {
 	if err := r.deleteJobs(ctx, "", nodeapi.RestorePreviousData, nodeapi.DeletePreviousData); err != nil {
 		return err
 	}
-	if err := r.revertFutureUpgradeImage(ctx); err != nil {
+	if err := r.keepRevision(ctx, r.ordinal); err != nil {
 		return err
 	}
 	return gate.StartNode(ctx, r.session, precondition.Resync, r.ordinal)
-}
-
-// revertFutureUpgradeImage takes the image of a future chain upgrade out of the pod template, so that the node does not start
-// with that image too early (see rollout.Planner.UpdatesBeforeStart). It reads the ValidatorNetwork again, because the
-// user might have declared the upgrade during this run.
-func (r *jobReplacer) revertFutureUpgradeImage(ctx context.Context) error {
-	vnet, err := r.session.Store.Get(ctx)
-	if err != nil || len(rollout.FutureUpgrades(vnet)) == 0 {
-		return err
-	}
-	workloads, err := r.ListNodeStates(ctx)
-	if err != nil {
-		return err
-	}
-	templateChanges := rollout.NewPlanner(vnet, workloads).UpdatesBeforeStart(r.ordinal)
-	if len(templateChanges) == 0 {
-		return nil
-	}
-	if err := r.ApplyWorkloadChanges(ctx, templateChanges); err != nil {
-		return err
-	}
-	gate.ReportReverted(ctx, r.session, workloads, templateChanges)
-	_, err = r.ListNodeStates(ctx)
-	return err
 }
 
 // deleteJobs deletes the Jobs of the given stages, and waits until their pods are gone. The empty stage is the Job that

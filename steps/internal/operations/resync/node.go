@@ -98,7 +98,7 @@ func (r *wrapperReplacer) installNewData(ctx context.Context) (*nodeapi.ResyncSt
 		if err := r.writeRequest(ctx, new(r.buildRequest(r.ordinal).Encode())); err != nil {
 			return nil, err
 		}
-		if err := r.Stop(ctx, r.stopRequest(r.ordinal)); fault.HasCode(err, fault.Refused) && attempt == 1 {
+		if err := r.replacePod(ctx, r.ordinal); fault.HasCode(err, fault.Refused) && attempt == 1 {
 			return nil, dataIntactError{err}
 		} else if err != nil {
 			return nil, err
@@ -208,7 +208,7 @@ func (r *wrapperReplacer) restorePreviousData(ctx context.Context) (*nodeapi.Res
 		return nil, err
 	}
 	for attempt := 1; ; attempt++ {
-		if err := r.Stop(ctx, r.stopRequest(r.ordinal)); err != nil {
+		if err := r.replacePod(ctx, r.ordinal); err != nil {
 			return nil, err
 		}
 		report, err := r.awaitNewPod(ctx, "the previous chain data of "+r.session.Layout.DisplayName(r.ordinal), r.pollRevert)

@@ -116,7 +116,7 @@ func (r *jobReplacer) startAndSync(ctx context.Context) (newDataWorks bool, err 
 		if err := r.recordConclusion(ctx, r.ordinal, ""); err != nil {
 			return false, err
 		}
-		if err := r.Stop(ctx, r.stopRequest(r.ordinal)); err != nil {
+		if err := r.replacePod(ctx, r.ordinal); err != nil {
 			return false, err
 		}
 	}

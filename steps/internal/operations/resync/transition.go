@@ -126,15 +126,44 @@ func (rs *resyncer) planRestart(ctx context.Context, observed *census.Census, va
 	if err := cmp.Or(plan.CheckTemplateAtHeight(rs.session.Network, observed.NodeStates, validator.Ordinal, chain.Upgrade{}), failedTemplateErr); err != nil {
 		return nil, err
 	}
+	if rs.RolloutPlanner(observed.NodeStates).HasTemplateStagedSinceUpgrade(validator.Ordinal) {
+		return nil, fault.New(fault.Refused, "%s has a pending pod template, which the resync would deploy", rs.session.Layout.Workload(validator.Ordinal)).
+			WithAdvice("%s, then %s", remedy.FixTemplate.WithText("revert the template to the one that the upgraded nodes run"), remedy.RunCommandAgain)
+	}
 	planned := gate.NewTransition(v1alpha1.TransitionResync, observed.Height, current)
-	target := rs.RolloutPlanner(observed.NodeStates).RestartTarget(validator.Ordinal, rollout.RestartRequest{ReplacesData: true})
-	planned.ToRevision, planned.NoRollback = target.ToRevision, target.NoRollback
+	planned.ToRevision, planned.NoRollback = current.TemplateRevision, true
 	return planned, precondition.CheckAll(ctx, precondition.Subject{
 		Session: rs.session, Ordinal: validator.Ordinal, Purpose: precondition.Resync, Action: precondition.Replace, NodeStates: observed.NodeStates,
 		Revision: planned.ToRevision, PlannedTransition: planned,
 		Plan: &precondition.Plan{Census: observed, Restart: gate.RestartCheckInput(validator.Ordinal, planned, diag.Scheduling),
 			RevisionChecked: true},
 	})
+}
+
+// replacePod deletes a node's pod, so that the next one has the same revision.
+func (rs *resyncer) replacePod(ctx context.Context, ordinal int) error {
+	if err := rs.keepRevision(ctx, ordinal); err != nil {
+		return err
+	}
+	return rs.Stop(ctx, rs.stopRequest(ordinal))
+}
+
+// keepRevision takes an edit out of the pod template that the node's next pod would get; see rollout.Planner.UpdatesToKeepRevision.
+func (rs *resyncer) keepRevision(ctx context.Context, ordinal int) error {
+	workloads, err := rs.ListNodeStates(ctx)
+	if err != nil {
+		return err
+	}
+	templateChanges := rs.RolloutPlanner(workloads).UpdatesToKeepRevision(ordinal)
+	if len(templateChanges) == 0 {
+		return nil
+	}
+	if err := rs.ApplyWorkloadChanges(ctx, templateChanges); err != nil {
+		return err
+	}
+	gate.ReportReverted(ctx, rs.session, workloads, templateChanges)
+	_, err = rs.ListNodeStates(ctx)
+	return err
 }
 
 // otherSyncedPods returns the pods of the other synced nodes.

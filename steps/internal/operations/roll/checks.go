@@ -13,6 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain/adapters"
 	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/configmaps"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
@@ -99,6 +100,7 @@ func completePlan(
 	}
 	rollPlan.Warnings = append(rollPlan.Warnings,
 		s.RestartChecker(observed.NodeStates).Warnings(ctx, restarts, diag.LivenessProbe, diag.ImageDigests)...)
+	rollPlan.Warnings = append(rollPlan.Warnings, irreversibleEditWarnings(ctx, s, observed, transitions)...)
 	if !rollPlan.RollingRestart.NoRollback && slices.ContainsFunc(slices.Collect(maps.Values(transitions)), network.MightMigrateData) {
 		rollPlan.Warnings = append(rollPlan.Warnings,
 			remedy.Text("the pod template was requested with --no-rollback before, so this roll does not roll it back either"))
@@ -124,6 +126,25 @@ func completePlan(
 		rollPlan.Warnings = append(rollPlan.Warnings, pullWarnings...)
 	}
 	return err
+}
+
+// irreversibleEditWarnings names the edited ConfigMaps that a rollback would not restore.
+func irreversibleEditWarnings(ctx context.Context, s *step.Session, observed *census.Census, transitions map[int]*v1alpha1.Transition) (warnings []remedy.Advice) {
+	keeper, seen := configmaps.NewKeeper(s.Clients, s.Network, observed.NodeStates), map[string]bool{}
+	for _, ordinal := range slices.Sorted(maps.Keys(transitions)) {
+		cluster := s.Layout.Cluster(ordinal)
+		for _, name := range transitions[ordinal].ConfigMaps {
+			if seen[cluster+"/"+name] || transitions[ordinal].NoRollback {
+				continue
+			}
+			seen[cluster+"/"+name] = true
+			if edit, err := keeper.ReadEdit(ctx, cluster, name); err == nil && edit.Obstacle != "" {
+				warnings = append(warnings, remedy.New("a rollback would not restore the edited ConfigMap %s, because %s; if a node fails, revert the edit yourself",
+					name, edit.Obstacle))
+			}
+		}
+	}
+	return warnings
 }
 
 // checkSettingsNotRejected returns an error if a roll would skip a node whose unfinished restart has failed with the changed settings,

@@ -10,6 +10,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/checkup"
 	"github.com/rollcall-dev/rollcall/internal/diag"
@@ -276,7 +277,7 @@ func planWarnings(
 		warnings = append(warnings, haltrestart.RevertedTemplateWarnings(states, bases, upgrading.RequestedImage)...)
 		var skip []diag.Check
 		if upgrading.SwitchesInPlace { // no pod is deleted
-			skip = []diag.Check{diag.DataDirectory, diag.WorkloadOwner, diag.References, diag.KeyMount}
+			skip = restartcheck.RefusingChecks()
 		}
 		warnings = append(warnings, session.RestartChecker(states).Warnings(ctx, haltrestart.RestartsToCheck(session, states, nodes, upgrading.RequestedImage, bases),
 			skip...)...)

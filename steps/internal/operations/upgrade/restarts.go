@@ -23,7 +23,7 @@ import (
 // because they can still be fixed after the deletion.
 func checkHaltedPodReplaceable(ctx context.Context, session *step.Session, states *workload.NodeStates, ordinal int, image string) error {
 	nodeRestart := haltrestart.RestartsToCheck(session, states, roster.Ordinals{ordinal}, image, nil)[0]
-	nodeRestart.SkippedChecks = append(nodeRestart.SkippedChecks, diag.References, diag.PodCreation)
+	nodeRestart.SkippedChecks = append(nodeRestart.SkippedChecks, diag.References, diag.PeerServices, diag.PodCreation)
 	err := session.RestartChecker(states).RequireRestartable(ctx, nodeRestart)
 	if err == nil {
 		return nil

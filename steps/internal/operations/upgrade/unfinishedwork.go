@@ -57,18 +57,16 @@ func rollBackFailedRestarts(ctx context.Context, session *step.Session, runner *
 		case transition.TraitsOf(pendingWork).IsRollback:
 			toRollBack = append(toRollBack, ordinal)
 		case failsWithNewTemplate(pendingWork, state, upgrade):
-			newlyFailed, toRollBack = append(newlyFailed, ordinal), append(toRollBack, ordinal)
+			newlyFailed = append(newlyFailed, ordinal)
 		}
 	}
-	if len(toRollBack) == 0 {
-		return nil
+	reverted, err := runner.RecordFailedStarts(ctx, newlyFailed)
+	if toRollBack = toRollBack.Union(reverted); err != nil || len(toRollBack) == 0 {
+		return ignoreUnlessFatal(ctx, session, err, "the rollback of "+runner.JoinNames(newlyFailed))
 	}
 	session.RecordEvent(ctx, network.EventWarning, v1alpha1.EventPutBack,
 		runner.JoinNames(toRollBack)+" is rolled back before the upgrade, because its new pod cannot start")
-	err = runner.RecordFailure(ctx, states, newlyFailed, newlyFailed)
-	if err == nil {
-		err = runner.RevertPods(ctx, toRollBack)
-	}
+	err = runner.RevertPods(ctx, toRollBack)
 	if err == nil {
 		err = awaitRevisions(ctx, session, runner, toRollBack, func(ordinal int) string { return runner.PendingTransition(ordinal).ToRevision })
 	}
