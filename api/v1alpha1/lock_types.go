@@ -154,7 +154,7 @@ type DeploymentLockStatus struct {
 // +kubebuilder:resource:shortName=dlock
 // +kubebuilder:metadata:annotations="argocd.argoproj.io/sync-options=Delete=false,Prune=false"
 // +kubebuilder:metadata:annotations="kustomize.toolkit.fluxcd.io/prune=disabled"
-// +kubebuilder:metadata:annotations="rollcall.dev/crd-revision=7"
+// +kubebuilder:metadata:annotations="rollcall.dev/crd-revision=8"
 // +kubebuilder:printcolumn:name="Holder",type=string,JSONPath=`.spec.holder.user`
 // +kubebuilder:printcolumn:name="Operation",type=string,JSONPath=`.spec.holder.operation`
 // +kubebuilder:printcolumn:name="Step",type=string,JSONPath=`.spec.holder.step`

@@ -561,7 +561,7 @@ type BlockStatus struct {
 // CRDRevision is the revision of these types. The CRDs and the templates of the operations have it in the annotation
 // CRDRevisionAnnotation.
 const (
-	CRDRevision           = 7
+	CRDRevision           = 8
 	CRDRevisionAnnotation = "rollcall.dev/crd-revision"
 )
 
@@ -576,7 +576,7 @@ type ValidatorNetworkStatus struct {
 	Token int64 `json:"token,omitempty"`
 	// CRDRevision is the revision of the CRDs that the last run needed. Each run writes it first, so an outdated
 	// CRD stops the run before any change.
-	// +kubebuilder:validation:Maximum=7
+	// +kubebuilder:validation:Maximum=8
 	// +optional
 	CRDRevision int32 `json:"crdRevision,omitempty"`
 	// Revision increases with every write of the status. Among the copies in several clusters, the
@@ -764,7 +764,7 @@ const (
 // +kubebuilder:resource:shortName=vnet
 // +kubebuilder:metadata:annotations="argocd.argoproj.io/sync-options=Delete=false,Prune=false"
 // +kubebuilder:metadata:annotations="kustomize.toolkit.fluxcd.io/prune=disabled"
-// +kubebuilder:metadata:annotations="rollcall.dev/crd-revision=7"
+// +kubebuilder:metadata:annotations="rollcall.dev/crd-revision=8"
 // +kubebuilder:printcolumn:name="Wanted",type=integer,JSONPath=`.spec['wanted','validators']`
 // +kubebuilder:printcolumn:name="Bonded",type=integer,JSONPath=`.status.bonded`
 // +kubebuilder:printcolumn:name="Signing",type=integer,JSONPath=`.status.signing`

@@ -72,9 +72,9 @@ func TestABudgetCoversOnlyThePodsOfItsCluster(t *testing.T) {
 	t.Parallel()
 	f := running(4).ready().inClusters("abcd")
 	in := func(cluster string) pdb.Budget {
-		return pdb.Budget{Cluster: cluster, Selector: labels.Everything(), MaxUnavailable: new(intstr.FromInt32(2))}
+		return pdb.Budget{Cluster: cluster, Selector: labels.Everything(), MaxUnavailable: new(intstr.FromInt32(2)), Pods: 2}
 	}
-	require.Empty(t, plan.DrainBlocker(network(), f.Census, f.NodeStates, in("a"), in("e")))
-	require.Contains(t, plan.DrainBlocker(network(), f.Census, f.NodeStates, in("a"), in("b")), "the chain would halt")
-	require.Contains(t, plan.DrainBlocker(network(), f.unreadable(3).Census, f.NodeStates, in("a")), "cluster d cannot be read")
+	require.Empty(t, plan.DrainBlocker(network(), f.Census, f.NodeStates, in("a"), in("e")).Message)
+	require.Contains(t, plan.DrainBlocker(network(), f.Census, f.NodeStates, in("a"), in("b")).Message, "the chain would halt")
+	require.Contains(t, plan.DrainBlocker(network(), f.unreadable(3).Census, f.NodeStates, in("a")).Message, "cluster d cannot be read")
 }

@@ -16,7 +16,6 @@ import (
 	rbacv1 "k8s.io/api/rbac/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/yaml"
 
@@ -170,13 +169,10 @@ func ruleForNames(group, resource string, names []string, verbs ...string) []rba
 }
 
 // YAML returns the Role and the RoleBinding as two documents.
-func (g Grant) YAML() ([]byte, error) { return YAML(g.Role, g.Binding) }
-
-// YAML returns a role and its binding as two documents.
-func YAML(role, binding runtime.Object) ([]byte, error) {
-	roleYAML, roleErr := yaml.Marshal(role)
-	bindingYAML, bindingErr := yaml.Marshal(binding)
-	return slices.Concat(roleYAML, []byte("---\n"), bindingYAML), errors.Join(roleErr, bindingErr)
+func (g Grant) YAML() ([]byte, error) {
+	role, roleErr := yaml.Marshal(g.Role)
+	binding, bindingErr := yaml.Marshal(g.Binding)
+	return slices.Concat(role, []byte("---\n"), binding), errors.Join(roleErr, bindingErr)
 }
 
 // Apply creates or replaces the Role and the RoleBinding. With dryRun, the API server only checks

@@ -17,14 +17,14 @@ import (
 // This file lets a namespace's runs read Nodes and PersistentVolumes. Otherwise a run would delete a pod whose volume is on a
 // cordoned Kubernetes node, and the pod would not return.
 
-// CannotReadNodes describes the risk of a namespace without a NodeReader.
+// CannotReadNodes describes the risk of a namespace without that permission.
 const CannotReadNodes = "runs cannot read Nodes, so they may delete a pod whose volume is on a cordoned Kubernetes node"
 
-// NodeReaderName returns the name of both objects of a namespace's NodeReader.
+// NodeReaderName returns the name of the ClusterRole and its binding.
 func NodeReaderName(namespace string) string { return "rollcall-nodes-" + namespace }
 
-// NodeReader returns the ClusterRole and its binding for the ServiceAccounts of a namespace.
-func NodeReader(namespace string) (*rbacv1.ClusterRole, *rbacv1.ClusterRoleBinding) {
+// nodeReader returns the ClusterRole and its binding for the ServiceAccounts of a namespace.
+func nodeReader(namespace string) (*rbacv1.ClusterRole, *rbacv1.ClusterRoleBinding) {
 	grant := newGrant(NodeReaderName(namespace), namespace, nil, append(slices.Clone(ServiceAccounts), CrossClusterAccount))
 	meta := metav1.ObjectMeta{Name: grant.Role.Name, Labels: grant.Role.Labels}
 	role := &rbacv1.ClusterRole{TypeMeta: typeOf("ClusterRole"), ObjectMeta: meta, Rules: []rbacv1.PolicyRule{
@@ -50,13 +50,13 @@ func LacksNodeReader(ctx context.Context, clients *kube.Clients) bool {
 	return err == nil && !review.Status.Allowed
 }
 
-// ApplyNodeReader applies a namespace's NodeReader, so that it is deleted with the namespace.
+// ApplyNodeReader grants the permission, with objects that are deleted with the namespace.
 func ApplyNodeReader(ctx context.Context, clients *kube.Clients, dryRun bool) error {
 	namespace, err := clients.Kube.CoreV1().Namespaces().Get(ctx, clients.Namespace, metav1.GetOptions{})
 	if err != nil {
 		return kube.WrapAPIError(err, "get", "namespaces", "", clients.Namespace)
 	}
-	role, binding := NodeReader(namespace.Name)
+	role, binding := nodeReader(namespace.Name)
 	owners := []metav1.OwnerReference{{APIVersion: "v1", Kind: "Namespace", Name: namespace.Name, UID: namespace.UID}}
 	role.OwnerReferences, binding.OwnerReferences = owners, owners
 	roleJSON, roleErr := json.Marshal(role)

@@ -8,7 +8,7 @@ metadata:
   name: scale
   annotations:
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
-    rollcall.dev/crd-revision: "7"
+    rollcall.dev/crd-revision: "8"
 spec:
   schedule: "0 0 1 1 *"
   suspend: true
@@ -99,7 +99,7 @@ metadata:
   name: scale-up
   annotations:
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
-    rollcall.dev/crd-revision: "7"
+    rollcall.dev/crd-revision: "8"
 spec:
   schedule: "0 0 1 1 *"
   suspend: true
@@ -190,7 +190,7 @@ metadata:
   name: scale-down
   annotations:
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
-    rollcall.dev/crd-revision: "7"
+    rollcall.dev/crd-revision: "8"
 spec:
   schedule: "0 0 1 1 *"
   suspend: true
@@ -281,7 +281,7 @@ metadata:
   name: remove
   annotations:
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
-    rollcall.dev/crd-revision: "7"
+    rollcall.dev/crd-revision: "8"
 spec:
   schedule: "0 0 1 1 *"
   suspend: true
@@ -372,7 +372,7 @@ metadata:
   name: replace
   annotations:
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
-    rollcall.dev/crd-revision: "7"
+    rollcall.dev/crd-revision: "8"
 spec:
   schedule: "0 0 1 1 *"
   suspend: true
@@ -463,7 +463,7 @@ metadata:
   name: roll
   annotations:
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
-    rollcall.dev/crd-revision: "7"
+    rollcall.dev/crd-revision: "8"
 spec:
   schedule: "0 0 1 1 *"
   suspend: true
@@ -555,7 +555,7 @@ metadata:
   name: upgrade
   annotations:
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
-    rollcall.dev/crd-revision: "7"
+    rollcall.dev/crd-revision: "8"
 spec:
   schedule: "0 0 1 1 *"
   suspend: true
@@ -646,7 +646,7 @@ metadata:
   name: handover
   annotations:
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
-    rollcall.dev/crd-revision: "7"
+    rollcall.dev/crd-revision: "8"
 spec:
   schedule: "0 0 1 1 *"
   suspend: true
@@ -737,7 +737,7 @@ metadata:
   name: rotate
   annotations:
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
-    rollcall.dev/crd-revision: "7"
+    rollcall.dev/crd-revision: "8"
 spec:
   schedule: "0 0 1 1 *"
   suspend: true
@@ -828,7 +828,7 @@ metadata:
   name: unjail
   annotations:
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
-    rollcall.dev/crd-revision: "7"
+    rollcall.dev/crd-revision: "8"
 spec:
   schedule: "0 0 1 1 *"
   suspend: true
@@ -919,7 +919,7 @@ metadata:
   name: resync
   annotations:
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
-    rollcall.dev/crd-revision: "7"
+    rollcall.dev/crd-revision: "8"
 spec:
   schedule: "0 0 1 1 *"
   suspend: true
@@ -1010,7 +1010,7 @@ metadata:
   name: recover
   annotations:
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
-    rollcall.dev/crd-revision: "7"
+    rollcall.dev/crd-revision: "8"
 spec:
   schedule: "0 0 1 1 *"
   suspend: true

@@ -6,7 +6,7 @@ metadata:
     argocd.argoproj.io/sync-options: Delete=false,Prune=false
     controller-gen.kubebuilder.io/version: v0.23.0
     kustomize.toolkit.fluxcd.io/prune: disabled
-    rollcall.dev/crd-revision: "7"
+    rollcall.dev/crd-revision: "8"
   name: deploymentlocks.rollcall.dev
 spec:
   group: rollcall.dev

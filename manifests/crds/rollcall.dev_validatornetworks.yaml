@@ -6,7 +6,7 @@ metadata:
     argocd.argoproj.io/sync-options: Delete=false,Prune=false
     controller-gen.kubebuilder.io/version: v0.23.0
     kustomize.toolkit.fluxcd.io/prune: disabled
-    rollcall.dev/crd-revision: "7"
+    rollcall.dev/crd-revision: "8"
   name: validatornetworks.rollcall.dev
 spec:
   group: rollcall.dev
@@ -987,7 +987,7 @@ spec:
                   CRDRevision is the revision of the CRDs that the last run needed. Each run writes it first, so an outdated
                   CRD stops the run before any change.
                 format: int32
-                maximum: 7
+                maximum: 8
                 type: integer
               failedRevisions:
                 description: |-

@@ -164,11 +164,14 @@ func invalidSetting(t *testing.T, s *scriptedSite, value, nodeError string) {
 	const ordinal = 2
 	pods := s.podUIDs(t)
 	s.helmUpgrade(t, value)
-	assertMentions(t, s.operate(t, fault.TimedOut, "roll", validator(ordinal)), nodeError, "ConfigMap node-settings", "was rolled back")
+	out := s.operate(t, fault.TimedOut, "roll", validator(ordinal))
+	assertMentions(t, out, nodeError, "restored ConfigMap node-settings", "was rolled back")
 	s.awaitHealthy(t) // without the user's help
 	require.NotContains(t, s.outputOf(t, fault.OK, "status"), "may run older settings")
 
 	// The same edit reaches a node outside a roll.
+	execute(t, "", "sh", "-c", regexp.MustCompile(`kubectl .*rollcall-rejected.* /dev/stdin`).FindString(out))
+	require.Contains(t, s.kubectl(t, "get", "configmap", "node-settings", "-o", "jsonpath={.data}"), value[strings.Index(value, "=")+1:])
 	s.helmUpgrade(t, value)
 	s.kubectl(t, "delete", "pod", s.pod(t, ordinal).Name)
 	s.until(t, "the crash", func() bool {

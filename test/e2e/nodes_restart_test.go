@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/rbac"
 )
 
 // A new image is pulled while the validator still signs, and one that does not exist costs no restart.
@@ -30,15 +31,11 @@ func nodesPull(t *testing.T, n *network) {
 func nodesCordon(t *testing.T, n *network) {
 	old, revision := n.pod(t, 1), n.changeTemplate(t)
 	uncordon := n.cordon(t, old.Spec.NodeName)
-	reader := "rollcall-node-reader-" + n.namespace
-	revoke := func() { n.kubectl(t, "delete", "clusterrole,clusterrolebinding", reader, "--ignore-not-found") }
-	t.Cleanup(revoke)
-	n.kubectl(t, "create", "clusterrole", reader, "--verb=get,list", "--resource=nodes,persistentvolumes")
-	n.kubectl(t, "create", "clusterrolebinding", reader, "--clusterrole="+reader, "--serviceaccount="+n.namespace+":rollcall")
+	n.rollcall(t, "rbac", "--apply")
 	require.Contains(t, nodesFailure(t, n, fault.Refused, "roll", validator(1), "--without-argo"), old.Spec.NodeName+" is cordoned")
 	require.Equal(t, old.UID, n.pod(t, 1).UID)
 
-	revoke()
+	n.kubectl(t, "delete", "clusterrolebinding", rbac.NodeReaderName(n.namespace))
 	require.Contains(t, nodesFailure(t, n, fault.TimedOut, "roll", validator(1), "--ready-timeout=10s"), "make a Kubernetes node available")
 	require.NotContains(t, n.resource(t).Status.FailedRevisions, revision)
 	uncordon()

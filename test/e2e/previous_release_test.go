@@ -17,7 +17,7 @@ import (
 )
 
 // previousCommit is the last release. Update it after each release.
-const previousCommit = "8bb9c874"
+const previousCommit = "c3cdd378"
 
 const previousImage, previousNodeImage = "local.test/rollcall:previous", "local.test/rollcall-node:previous"
 

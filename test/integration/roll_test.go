@@ -310,7 +310,7 @@ func TestRoll(t *testing.T) {
 		require.Equal(t, "busy", look(nil).message.Outputs["outcome"])
 		closed, err := budgets.Get(t.Context(), "validator", metav1.GetOptions{})
 		require.NoError(t, err)
-		require.Equal(t, "100%", closed.Spec.MinAvailable.StrVal)
+		require.Nil(t, closed.Spec.MinAvailable)
 		require.Contains(t, closed.Annotations["rollcall.dev/held"], "a run is in progress")
 
 		w.must(t, "release-lock", string(p.UID), run)

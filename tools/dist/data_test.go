@@ -56,7 +56,7 @@ func TestAFileWhoseDeletionLosesDataWarnsInItsFirstLineAndIsNeverPruned(t *testi
 }
 
 // releasedCRDRevision is the revision of the CRDs in the latest release.
-const releasedCRDRevision = 6
+const releasedCRDRevision = 7
 
 // The guard of the CRDs refuses a lower revision than the cluster has, and cannot tell two releases with one revision apart.
 func TestTheRevisionOfTheCRDsIsAboveThatOfTheLatestRelease(t *testing.T) {

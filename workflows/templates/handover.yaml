@@ -7,7 +7,7 @@ kind: WorkflowTemplate
 metadata:
   name: handover
   annotations:
-    rollcall.dev/crd-revision: "7"
+    rollcall.dev/crd-revision: "8"
     workflows.argoproj.io/title: "Move a validator's consensus key to another signer"
     workflows.argoproj.io/description: |
       Removes the key from its current signer and verifies that the key has stopped signing. Then

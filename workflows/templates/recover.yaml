@@ -7,7 +7,7 @@ kind: WorkflowTemplate
 metadata:
   name: recover
   annotations:
-    rollcall.dev/crd-revision: "7"
+    rollcall.dev/crd-revision: "8"
     workflows.argoproj.io/title: "Restart all validators of a halted chain"
     workflows.argoproj.io/description: |
       Checks that the chain is halted, and refuses to run if it is not. Then restarts all

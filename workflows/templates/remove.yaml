@@ -7,7 +7,7 @@ kind: WorkflowTemplate
 metadata:
   name: remove
   annotations:
-    rollcall.dev/crd-revision: "7"
+    rollcall.dev/crd-revision: "8"
     workflows.argoproj.io/title: "Remove validators by name"
     workflows.argoproj.io/description: |
       Unstakes the named validators in batches that keep the quorum, and verifies that they have

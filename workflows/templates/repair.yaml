@@ -6,7 +6,7 @@ kind: WorkflowTemplate
 metadata:
   name: repair
   annotations:
-    rollcall.dev/crd-revision: "7"
+    rollcall.dev/crd-revision: "8"
     workflows.argoproj.io/title: "Repair drift in the validator set"
     workflows.argoproj.io/description: |
       Runs the operation that reconcile or the watcher has chosen, with the same safety checks

@@ -7,7 +7,7 @@ kind: WorkflowTemplate
 metadata:
   name: replace
   annotations:
-    rollcall.dev/crd-revision: "7"
+    rollcall.dev/crd-revision: "8"
     workflows.argoproj.io/title: "Replace validators by name"
     workflows.argoproj.io/description: |
       Starts and stakes a new validator for each named validator, and verifies that the new

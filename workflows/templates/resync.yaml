@@ -7,7 +7,7 @@ kind: WorkflowTemplate
 metadata:
   name: resync
   annotations:
-    rollcall.dev/crd-revision: "7"
+    rollcall.dev/crd-revision: "8"
     workflows.argoproj.io/title: "Replace a validator's chain data, and keep its signing state"
     workflows.argoproj.io/description: |
       Stops the validator, replaces its chain data, and verifies that it signs again. The new data

@@ -7,7 +7,7 @@ kind: WorkflowTemplate
 metadata:
   name: roll
   annotations:
-    rollcall.dev/crd-revision: "7"
+    rollcall.dev/crd-revision: "8"
     workflows.argoproj.io/title: "Restart validators, waiting for each to sign again"
     workflows.argoproj.io/description: |
       Restarts each validator that does not run the current pod template yet. If all validators

@@ -7,7 +7,7 @@ kind: WorkflowTemplate
 metadata:
   name: rotate
   annotations:
-    rollcall.dev/crd-revision: "7"
+    rollcall.dev/crd-revision: "8"
     workflows.argoproj.io/title: "Rotate a validator's consensus key"
     workflows.argoproj.io/description: |
       Registers the key in the validator's Secret with the chain, restarts the pod, and verifies

@@ -7,7 +7,7 @@ kind: WorkflowTemplate
 metadata:
   name: scale-down
   annotations:
-    rollcall.dev/crd-revision: "7"
+    rollcall.dev/crd-revision: "8"
     workflows.argoproj.io/title: "Scale the validator set down"
     workflows.argoproj.io/description: |
       Unstakes the validators above the desired count in batches that keep the quorum, and

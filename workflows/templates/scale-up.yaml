@@ -7,7 +7,7 @@ kind: WorkflowTemplate
 metadata:
   name: scale-up
   annotations:
-    rollcall.dev/crd-revision: "7"
+    rollcall.dev/crd-revision: "8"
     workflows.argoproj.io/title: "Scale the validator set up"
     workflows.argoproj.io/description: |
       Starts pods up to the desired count and waits until their nodes are synced. Then stakes

@@ -7,7 +7,7 @@ kind: WorkflowTemplate
 metadata:
   name: scale
   annotations:
-    rollcall.dev/crd-revision: "7"
+    rollcall.dev/crd-revision: "8"
     workflows.argoproj.io/title: "Scale the validator set"
     workflows.argoproj.io/description: |
       Waits for the lock, and then runs scale-up or scale-down, whichever leads to the desired

@@ -7,7 +7,7 @@ kind: WorkflowTemplate
 metadata:
   name: unjail
   annotations:
-    rollcall.dev/crd-revision: "7"
+    rollcall.dev/crd-revision: "8"
     workflows.argoproj.io/title: "Unjail a validator whose node is synced"
     workflows.argoproj.io/description: |
       Sends the unjail transaction if the validator's node is synced and its jail period has ended,

@@ -7,7 +7,7 @@ kind: WorkflowTemplate
 metadata:
   name: upgrade
   annotations:
-    rollcall.dev/crd-revision: "7"
+    rollcall.dev/crd-revision: "8"
     workflows.argoproj.io/title: "Deploy a new binary at the chain's upgrade height"
     workflows.argoproj.io/description: |
       Records the image in spec.upgrades for the chain's planned upgrade, and waits for the upgrade

@@ -213,9 +213,6 @@ func (o *Options) NetworkManifest() ([]byte, error) {
 	return yamltext.EncodeDocuments(docs)
 }
 
-// ownsNamespace is false for a joined node, whose keys control real funds.
-func (o *Options) ownsNamespace() bool { return o.Join == nil && !o.SharesNamespace }
-
 func (o *Options) networkDocuments() ([]*yamlnode.Node, error) {
 	docs, err := parseDocuments(networkTemplate)
 	if err != nil {
@@ -239,7 +236,7 @@ func (o *Options) networkDocuments() ([]*yamlnode.Node, error) {
 	if len(o.FundedAccounts) > 0 {
 		t.trueConditions = append(t.trueConditions, tagFundedAccounts)
 	}
-	if o.ownsNamespace() {
+	if o.Join == nil && !o.SharesNamespace { // the keys of a joined node control real funds
 		t.trueConditions = append(t.trueConditions, tagOwnsNamespace)
 	}
 	docs = t.filterDocuments(docs)

@@ -73,8 +73,8 @@ func TestAPendingTemplateIsAPossibleRestart(t *testing.T) {
 		0: {PodRevision: "old", NextPodRevision: "old", TemplateRevision: "new"},
 		1: {PodRevision: "old", NextPodRevision: "new", TemplateRevision: "new"},
 	}}
-	require.Equal(t, []Restart{{Revision: "old"}, {Revision: "new"}}, PossibleRestarts(u, roster.Ordinals{0}))
-	require.Equal(t, []Restart{{Ordinal: 1, Revision: "new"}}, PossibleRestarts(u, roster.Ordinals{1}), "a lost pod gets the template too")
+	require.Equal(t, []Restart{{Revision: "old", IsEviction: true}, {Revision: "new"}}, PossibleRestarts(u, roster.Ordinals{0}))
+	require.Equal(t, []Restart{{Ordinal: 1, Revision: "new", IsEviction: true}}, PossibleRestarts(u, roster.Ordinals{1}), "a lost pod gets the template too")
 }
 
 func TestWhereTheDataIs(t *testing.T) {
@@ -174,6 +174,7 @@ func TestReferences(t *testing.T) {
 		"env: [{name: A, valueFrom: {configMapKeyRef: {name: env, key: FEES}}}]": diag.Failed,
 	} {
 		c, _ := checkerOf(t, visibleHome, fields)
+		c.NodeStates.ByOrdinal[0].Pod.Spec.Volumes = nil // the claim of a running pod exists
 		require.Equal(t, want, verdict(t, c, diag.References, Restart{Revision: "new"}), fields)
 	}
 }

@@ -36,7 +36,7 @@ func TestTheNextTurnWaitsForAnEvictionThatWasGranted(t *testing.T) {
 	t.Parallel()
 	client, now := fake.NewClientset(pod), time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	budgets := client.PolicyV1().PodDisruptionBudgets("ns")
-	g := Guard{Clients: &kube.Clients{Kube: client, Namespace: "ns"}, Network: network, Log: slog.New(slog.DiscardHandler), Now: func() time.Time { return now }}
+	g := Guard{Clients: &kube.Clients{Kube: client, Namespace: "ns"}, Network: network, coverage: &Coverage{}, Log: slog.New(slog.DiscardHandler), Now: func() time.Time { return now }}
 	for _, name := range names {
 		_, err := budgets.Create(t.Context(), &policyv1.PodDisruptionBudget{
 			ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: policyv1.PodDisruptionBudgetSpec{Selector: &metav1.LabelSelector{}, MaxUnavailable: new(intstr.FromInt32(1))},
@@ -83,7 +83,7 @@ func TestABudgetDoesNotStayOpenBesideOneThatCannotBeRead(t *testing.T) {
 	client.PrependReactor("get", "poddisruptionbudgets", func(a k8stesting.Action) (bool, runtime.Object, error) {
 		return a.(k8stesting.GetAction).GetName() == "bob", nil, apierrors.NewServiceUnavailable("etcd has no leader")
 	})
-	g := Guard{Clients: &kube.Clients{Kube: client, Namespace: "ns"}, Network: network, Log: slog.New(slog.DiscardHandler), Now: time.Now}
+	g := Guard{Clients: &kube.Clients{Kube: client, Namespace: "ns"}, Network: network, coverage: &Coverage{}, Log: slog.New(slog.DiscardHandler), Now: time.Now}
 	_, err := g.Open(t.Context(), func(context.Context, bool) SafetyCheck { return func(...Budget) diag.Finding { return diag.Finding{} } })
 	require.ErrorContains(t, err, "etcd has no leader")
 	alice, err := g.read(t.Context(), "alice")

@@ -112,9 +112,9 @@ func TestAWatcherReadsOnlyTheSecretsThatNeedIt(t *testing.T) {
 		require.Empty(t, observeKeys(t, s, watcher))
 		require.Zero(t, secretReads(f), "a healthy network")
 
-		require.Contains(t, observeKeys(t, s, Options{}), "validator-2 must keep its pod", "the CronJob")
+		require.Contains(t, observeKeys(t, s, Options{}), "the Secret of validator-2 holds", "the CronJob")
 		f.Kube.ClearActions()
-		require.Contains(t, observeKeys(t, s, watcher), "validator-2 must keep its pod")
+		require.Contains(t, observeKeys(t, s, watcher), "the Secret of validator-2 holds")
 		require.False(t, slices.ContainsFunc(f.Kube.Actions(), func(a clienttesting.Action) bool {
 			get, isGet := a.(clienttesting.GetAction)
 			return isGet && a.GetResource().Resource == "secrets" && get.GetName() != s.Layout.SecretName(2)

@@ -13,6 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/transition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/steptest"
 )
@@ -248,12 +249,16 @@ func TestOnlyAFailureWithANewTemplateIsRecorded(t *testing.T) {
 		"with a rollback":    {changed: roster.Ordinals{0}, reverting: roster.Ordinals{0}, failed: []string{"bad"}},
 	} {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
-			if transition := f.RecordRestart(0); c.changed != nil {
-				transition.ToRevision = "bad"
+			if record := f.RecordRestart(0); c.changed != nil {
+				record.ToRevision = "bad"
+			}
+			ending := transition.Ending{Outcome: transition.Stall, BlamesRevision: c.changed != nil}
+			if c.reverting != nil {
+				ending.Outcome, ending.RevertsRevision = transition.Revert, true
 			}
 			g := runnerOn(t, f)
 			before := g.session.Network.Status.Revision
-			require.NoError(t, g.RecordFailure(t.Context(), g.LastCensus.NodeStates, c.changed, c.reverting))
+			require.NoError(t, g.recordFailure(t.Context(), g.LastCensus.NodeStates, endings{0: ending}))
 			require.ElementsMatch(t, c.failed, g.session.Network.Status.FailedRevisions)
 			require.Equal(t, c.reverting != nil, g.PendingTransition(0).Kind == v1alpha1.TransitionRollback)
 			require.Equal(t, c.changed != nil, g.session.Network.Status.Revision > before, "the status was written")

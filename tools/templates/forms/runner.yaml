@@ -145,7 +145,7 @@ metadata:
   name: [[.]]
   annotations:
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
-    rollcall.dev/crd-revision: "7"
+    rollcall.dev/crd-revision: "8"
 spec:
   schedule: "0 0 1 1 *"
   suspend: true

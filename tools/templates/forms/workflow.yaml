@@ -7,7 +7,7 @@ kind: WorkflowTemplate
 metadata:
   name: [[.Name]]
   annotations:
-    rollcall.dev/crd-revision: "7"
+    rollcall.dev/crd-revision: "8"
     workflows.argoproj.io/title: "[[.Title]]"
     workflows.argoproj.io/description: |
 [[indent 6 .Description]]

@@ -198,7 +198,7 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   annotations:
-    rollcall.dev/crd-revision: "7"
+    rollcall.dev/crd-revision: "8"
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
   labels:
     app.kubernetes.io/name: rollcall
@@ -316,7 +316,7 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   annotations:
-    rollcall.dev/crd-revision: "7"
+    rollcall.dev/crd-revision: "8"
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
   labels:
     app.kubernetes.io/name: rollcall
@@ -434,7 +434,7 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   annotations:
-    rollcall.dev/crd-revision: "7"
+    rollcall.dev/crd-revision: "8"
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
   labels:
     app.kubernetes.io/name: rollcall
@@ -552,7 +552,7 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   annotations:
-    rollcall.dev/crd-revision: "7"
+    rollcall.dev/crd-revision: "8"
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
   labels:
     app.kubernetes.io/name: rollcall
@@ -670,7 +670,7 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   annotations:
-    rollcall.dev/crd-revision: "7"
+    rollcall.dev/crd-revision: "8"
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
   labels:
     app.kubernetes.io/name: rollcall
@@ -788,7 +788,7 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   annotations:
-    rollcall.dev/crd-revision: "7"
+    rollcall.dev/crd-revision: "8"
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
   labels:
     app.kubernetes.io/name: rollcall
@@ -909,7 +909,7 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   annotations:
-    rollcall.dev/crd-revision: "7"
+    rollcall.dev/crd-revision: "8"
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
   labels:
     app.kubernetes.io/name: rollcall
@@ -1027,7 +1027,7 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   annotations:
-    rollcall.dev/crd-revision: "7"
+    rollcall.dev/crd-revision: "8"
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
   labels:
     app.kubernetes.io/name: rollcall
@@ -1145,7 +1145,7 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   annotations:
-    rollcall.dev/crd-revision: "7"
+    rollcall.dev/crd-revision: "8"
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
   labels:
     app.kubernetes.io/name: rollcall
@@ -1263,7 +1263,7 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   annotations:
-    rollcall.dev/crd-revision: "7"
+    rollcall.dev/crd-revision: "8"
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
   labels:
     app.kubernetes.io/name: rollcall
@@ -1381,7 +1381,7 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   annotations:
-    rollcall.dev/crd-revision: "7"
+    rollcall.dev/crd-revision: "8"
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
   labels:
     app.kubernetes.io/name: rollcall
@@ -1500,7 +1500,7 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   annotations:
-    rollcall.dev/crd-revision: "7"
+    rollcall.dev/crd-revision: "8"
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
   labels:
     app.kubernetes.io/name: rollcall
@@ -1618,7 +1618,7 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   annotations:
-    rollcall.dev/crd-revision: "7"
+    rollcall.dev/crd-revision: "8"
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
   labels:
     app.kubernetes.io/name: rollcall
@@ -1720,7 +1720,7 @@ apiVersion: argoproj.io/v1alpha1
 kind: WorkflowTemplate
 metadata:
   annotations:
-    rollcall.dev/crd-revision: "7"
+    rollcall.dev/crd-revision: "8"
     workflows.argoproj.io/description: |
       Waits for the lock, and then runs scale-up or scale-down, whichever leads to the desired
       count. Of two requests for a count, the older never takes effect after the newer.
@@ -2019,7 +2019,7 @@ apiVersion: argoproj.io/v1alpha1
 kind: WorkflowTemplate
 metadata:
   annotations:
-    rollcall.dev/crd-revision: "7"
+    rollcall.dev/crd-revision: "8"
     workflows.argoproj.io/description: |
       Starts pods up to the desired count and waits until their nodes are synced. Then stakes
       them in batches that keep the quorum, and verifies that they sign blocks. Repeating the
@@ -2941,7 +2941,7 @@ apiVersion: argoproj.io/v1alpha1
 kind: WorkflowTemplate
 metadata:
   annotations:
-    rollcall.dev/crd-revision: "7"
+    rollcall.dev/crd-revision: "8"
     workflows.argoproj.io/description: |
       Unstakes the validators above the desired count in batches that keep the quorum, and
       verifies that they have left consensus. Then stops their pods. Keys and volumes are kept.
@@ -3890,7 +3890,7 @@ apiVersion: argoproj.io/v1alpha1
 kind: WorkflowTemplate
 metadata:
   annotations:
-    rollcall.dev/crd-revision: "7"
+    rollcall.dev/crd-revision: "8"
     workflows.argoproj.io/description: |
       Unstakes the named validators in batches that keep the quorum, and verifies that they have
       left consensus. Then stops their pods, if Rollcall manages them. The desired count is
@@ -4190,7 +4190,7 @@ apiVersion: argoproj.io/v1alpha1
 kind: WorkflowTemplate
 metadata:
   annotations:
-    rollcall.dev/crd-revision: "7"
+    rollcall.dev/crd-revision: "8"
     workflows.argoproj.io/description: |
       Starts and stakes a new validator for each named validator, and verifies that the new
       validators sign blocks. Only then removes the named validators, so the validator set never
@@ -4490,7 +4490,7 @@ apiVersion: argoproj.io/v1alpha1
 kind: WorkflowTemplate
 metadata:
   annotations:
-    rollcall.dev/crd-revision: "7"
+    rollcall.dev/crd-revision: "8"
     workflows.argoproj.io/description: |
       Restarts each validator that does not run the current pod template yet. If all validators
       already run it, restarts all of them. If you name nodes, only those nodes are restarted.
@@ -4806,7 +4806,7 @@ apiVersion: argoproj.io/v1alpha1
 kind: WorkflowTemplate
 metadata:
   annotations:
-    rollcall.dev/crd-revision: "7"
+    rollcall.dev/crd-revision: "8"
     workflows.argoproj.io/description: |
       Records the image in spec.upgrades for the chain's planned upgrade, and waits for the upgrade
       height. Other operations can run during the wait. When a node halts at that height, Rollcall
@@ -5469,7 +5469,7 @@ apiVersion: argoproj.io/v1alpha1
 kind: WorkflowTemplate
 metadata:
   annotations:
-    rollcall.dev/crd-revision: "7"
+    rollcall.dev/crd-revision: "8"
     workflows.argoproj.io/description: |
       Removes the key from its current signer and verifies that the key has stopped signing. Then
       prints the height from which the new signer may sign, and waits for the new signer. The key
@@ -5793,7 +5793,7 @@ apiVersion: argoproj.io/v1alpha1
 kind: WorkflowTemplate
 metadata:
   annotations:
-    rollcall.dev/crd-revision: "7"
+    rollcall.dev/crd-revision: "8"
     workflows.argoproj.io/description: |
       Registers the key in the validator's Secret with the chain, restarts the pod, and verifies
       that the new key signs. First put the new key in the Secret, and keep the old key until the
@@ -6082,7 +6082,7 @@ apiVersion: argoproj.io/v1alpha1
 kind: WorkflowTemplate
 metadata:
   annotations:
-    rollcall.dev/crd-revision: "7"
+    rollcall.dev/crd-revision: "8"
     workflows.argoproj.io/description: |
       Sends the unjail transaction if the validator's node is synced and its jail period has ended,
       and verifies that the validator signs again. Fix the cause of the jailing first. If the
@@ -6371,7 +6371,7 @@ apiVersion: argoproj.io/v1alpha1
 kind: WorkflowTemplate
 metadata:
   annotations:
-    rollcall.dev/crd-revision: "7"
+    rollcall.dev/crd-revision: "8"
     workflows.argoproj.io/description: |
       Stops the validator, replaces its chain data, and verifies that it signs again. The new data
       comes from state sync, from a snapshot archive, or from another validator. By default, the
@@ -6750,7 +6750,7 @@ apiVersion: argoproj.io/v1alpha1
 kind: WorkflowTemplate
 metadata:
   annotations:
-    rollcall.dev/crd-revision: "7"
+    rollcall.dev/crd-revision: "8"
     workflows.argoproj.io/description: |
       Checks that the chain is halted, and refuses to run if it is not. Then restarts all
       validators together, starts any missing pods, and verifies that the validators sign new
@@ -7036,7 +7036,7 @@ apiVersion: argoproj.io/v1alpha1
 kind: WorkflowTemplate
 metadata:
   annotations:
-    rollcall.dev/crd-revision: "7"
+    rollcall.dev/crd-revision: "8"
     workflows.argoproj.io/description: |
       Runs the operation that reconcile or the watcher has chosen, with the same safety checks
       as a run that a user starts.
