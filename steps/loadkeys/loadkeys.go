@@ -9,7 +9,7 @@
 // the names that belong to that validator.
 //
 // A staked validator's consensus key must be the key registered on the chain, or the new key of a pending key rotation
-// or handover (a move of the key to another signer). If a scale-up is refused because a Secret holds a different key,
+// or handover (a move of the key to another signer). If a scale-up or a repair is refused because a Secret holds a different key,
 // the step still starts the missing pods of the other validators. If the chain responds, the step also checks
 // spec.chain.options against the chain.
 //
@@ -119,10 +119,10 @@ func loadKeys(ctx context.Context, s *step.Session, _ Config) (step.Result, erro
 	return summarize(loaded), nil
 }
 
-// startOtherPods starts the missing pods of the other validators if cause shows that a scale-up is refused because of
-// one validator's key. Otherwise it does nothing.
+// startOtherPods starts the missing pods of the other validators if cause shows that the run which would start them is refused
+// because of one validator's key.
 func startOtherPods(ctx context.Context, s *step.Session, workloads *workload.NodeStates, cause error) {
-	if s.LockHold == nil || !errors.Is(cause, errKeyDiffers) || !operation.Get(s.Common.Operation).OnlyStakes() {
+	if s.LockHold == nil || !errors.Is(cause, errKeyDiffers) || !membership.RestoresMissingPods(s) {
 		return
 	}
 	if err := membership.StartPodsWithUnchangedKeys(ctx, s, workloads); err != nil {

@@ -54,6 +54,10 @@ type hazard struct {
 	refusal string
 	// harmless has why a way may stop the pod.
 	harmless map[string]string
+	// unsupported are the ways that stop no pod of this kind of workload in any case.
+	unsupported []string
+	// polledAfter is when the drain guard notices a hazard for which it gets no event.
+	polledAfter time.Duration
 }
 
 // because gives several ways one reason.
@@ -84,7 +88,7 @@ func patchingWorkload(patch string) func(*world, *validator) {
 // loadedBeforeAdoption gives the mounted ConfigMap an entry that does not count as an edit.
 func loadedBeforeAdoption(entry, text string) func(*world, *validator) {
 	return func(w *world, _ *validator) {
-		w.cluster.ShowsServices = true
+		w.cluster.ShowsSettings = true
 		w.cluster.Remove(cluster.ConfigMaps, configmaps.WorkingName(flagsName))
 		w.patch(cluster.Networks, networkName, cluster.Options{Subresource: "status"}, `{"status":{"configMaps":null}}`)
 		w.putFlags(map[string]string{entry: text})
@@ -93,7 +97,8 @@ func loadedBeforeAdoption(entry, text string) func(*world, *validator) {
 
 func hazards() map[string]hazard {
 	const keepsRevision = "the next pod gets the running revision, and not the template"
-	stagedWays := []string{operation.Rotate, operation.Handover, operation.Resync, eviction}
+	stagedWays := []string{operation.Rotate, operation.Handover, operation.Resync, operation.Upgrade, operation.Recover, eviction}
+	const nextCheck = 5*time.Minute + resync
 	return map[string]hazard{
 		"none": {provoke: func(*world, *validator) {}, harmless: because("nothing is wrong", slices.Collect(maps.Keys(waysToStop))...)},
 		"a deleted claim": {
@@ -109,12 +114,14 @@ func hazards() map[string]hazard {
 		},
 		"a Deployment that starts a second pod": {
 			check: diag.PodReplacement, setup: func(s *history.Setup) { s.Deployments = true },
-			provoke: patchingWorkload(`{"spec":{"strategy":{"type":"RollingUpdate"}}}`), refusal: "Recreate", harmless: besidesRemovals(),
+			provoke: patchingWorkload(`{"spec":{"strategy":{"type":"RollingUpdate"}}}`), refusal: "strategy RollingUpdate", polledAfter: resync,
+			unsupported: []string{operation.ScaleDown, operation.Remove, operation.Replace, operation.Rotate, operation.Handover, reconciliation},
 		},
 		"an operator that controls the workload": {
 			check:   diag.WorkloadOwner,
 			provoke: patchingWorkload(`{"metadata":{"ownerReferences":[{"apiVersion":"x.io/v1","kind":"Chain","name":"c","uid":"1","controller":true}]}}`),
-			refusal: "Chain c", harmless: because("the operator's workload recreates the pod as it is", eviction),
+			refusal: "Chain c", harmless: because("the operator's StatefulSet recreates the pod, and keeps its template and its replicas",
+				operation.Roll, operation.Rotate, operation.Handover, operation.Resync, reconciliation, eviction),
 		},
 		"a missing ConfigMap": {
 			check: diag.References, provoke: func(w *world, _ *validator) { w.cluster.Remove(cluster.ConfigMaps, flagsName) },
@@ -122,22 +129,24 @@ func hazards() map[string]hazard {
 		},
 		"a missing key Secret": {
 			check: diag.References, provoke: func(w *world, v *validator) { w.cluster.Remove(cluster.Secrets, secretName(v.index)) },
-			refusal: "Secret",
+			refusal: "Secret", polledAfter: nextCheck,
 		},
 		"a missing Service of all peers": {
 			check: diag.PeerServices, provoke: loadedBeforeAdoption("config.toml", `persistent_peers = "`+strings.Repeat("ab", 20)+`@seed:26656"`),
 			refusal: "could reach no peer", harmless: besidesRemovals(),
 		},
 		"a template without the key": {
-			check: diag.KeyMount, provoke: patchingWorkload(`{"spec":{"template":{"spec":{"volumes":[{"name":"keys","emptyDir":{}}]}}}}`),
+			check: diag.KeyMount, provoke: patchingWorkload(`{"spec":{"template":{"spec":{"initContainers":null}}}}`),
 			refusal: "does not mount the key", harmless: besidesRemovals(because(keepsRevision, stagedWays...)),
 		},
 		"a cordoned Kubernetes node with the volume": {
 			check: diag.Scheduling, provoke: func(w *world, v *validator) { w.injectNodeFault(history.Action{Kind: history.Cordon, N: 1200}, v) },
-			refusal: "is cordoned", harmless: besidesRemovals(because("a drain cordons the Kubernetes node itself, and the budget closes until the pod is back", eviction)),
+			refusal: "is cordoned", harmless: besidesRemovals(because("a drain cordons the Kubernetes node itself, and the budget closes until the pod is back", eviction),
+				because("the node has halted, and its next pod starts after the uncordon", operation.Upgrade, operation.Recover)),
 		},
 		"a policy that denies the pod": {
-			check: diag.PodCreation, provoke: func(w *world, _ *validator) { w.cluster.DeniesPods = true }, refusal: "denied the request", harmless: besidesRemovals(),
+			check: diag.PodCreation, provoke: func(w *world, _ *validator) { w.cluster.DeniesPods = true }, refusal: "denied the request", polledAfter: nextCheck,
+			harmless: besidesRemovals(),
 		},
 		"a template that cannot be rolled back": {
 			check: diag.Rollback, provoke: patchingWorkload(`{"spec":{"revisionHistoryLimit":0,"template":{"metadata":{"annotations":{"edit":"1"}}}}}`),
@@ -145,7 +154,8 @@ func hazards() map[string]hazard {
 		},
 		"a template that is staged under OnDelete": {
 			check: diag.UntriedChange, setup: func(s *history.Setup) { s.OnDelete = true }, provoke: func(w *world, _ *validator) { w.editTemplate("", "") },
-			refusal: "revision|template", harmless: besidesRemovals(because("a roll tries it, and can roll it back", operation.Roll, reconciliation)),
+			refusal: "revision|template", harmless: besidesRemovals(because("a roll tries it, and can roll it back", operation.Roll, reconciliation),
+				because(keepsRevision, operation.Upgrade, operation.Recover)),
 		},
 		"an edited ConfigMap": {
 			check: diag.UntriedChange, provoke: func(w *world, _ *validator) { w.editFlags("--pruning") }, refusal: "would deploy the last edit",
@@ -172,16 +182,20 @@ func TestEveryHazardAgainstEveryWayToStopAPod(t *testing.T) {
 			}
 			t.Run(name+"/"+way, func(t *testing.T) {
 				setup := history.Setup{Each: true, MountedFlags: true, Resyncs: true, NodeReader: true, Watcher: way == reconciliation || way == eviction, DriftRoll: way == reconciliation}
+				setup.Window = 600 // enough for any resync
 				if h.setup != nil {
 					h.setup(&setup)
 				}
 				topicActions[provokeHazard] = func(w *world, _ history.Action, v *validator) { h.provoke(w, v) }
-				first := []action{on(provokeHazard, endangered), on(history.Nothing, 0).after(2 * time.Second)}
+				first := []action{on(provokeHazard, endangered)}
+				if way == eviction {
+					first = append(first, on(history.Nothing, 0).after(h.polledAfter))
+				}
 				r := playWith(t, scenario(setup, slices.Concat(first, actions)...), Options{Verbose: true, Unsettled: true})
 				trace := strings.Join(r.Trace, "\n")
 				require.Nil(t, r.Violation, trace)
 				require.Equal(t, h.harmless[way] != "", slices.Contains(r.Stopped, validatorName(endangered)), "whether the pod is stopped:\n%s", trace)
-				if h.harmless[way] == "" {
+				if h.harmless[way] == "" && !slices.Contains(h.unsupported, way) {
 					require.Regexp(t, h.refusal, trace)
 				}
 			})

@@ -47,7 +47,7 @@ func (w *world) mountFlags(pod *corev1.PodSpec) {
 	pod.Volumes = append(pod.Volumes, corev1.Volume{Name: flagsEntry, VolumeSource: corev1.VolumeSource{ConfigMap: source}})
 	pod.InitContainers = []corev1.Container{{
 		Name: "prepare", Image: "shell:v1", Command: []string{"sh", "/flags/" + scriptEntry},
-		VolumeMounts: []corev1.VolumeMount{{Name: flagsEntry, MountPath: "/flags"}, {Name: "data", MountPath: dataMount}},
+		VolumeMounts: []corev1.VolumeMount{{Name: flagsEntry, MountPath: "/flags"}, {Name: "data", MountPath: dataMount}, {Name: "keys", MountPath: "/keys"}},
 	}}
 }
 

@@ -126,7 +126,7 @@ func (e evictions) check(ctx context.Context, node census.Validator) error {
 	}
 	// No event reports the change of a Secret, so a result is not reused while a key is known to be at risk.
 	isKeyAtRisk := node.KeyMismatch != "" || network.KeyReturned(s.Network) != "" || plan.IsAwaitingKey(s.Network, node.Ordinal)
-	key := fmt.Sprintln(state.Pod.UID, subject.Purpose, state.NextPodRevision, state.HasUnobservedChange,
+	key := fmt.Sprintln(state.Pod.UID, subject.Purpose, state.NextPodRevision, state.HasUnobservedChange, state.RestartBlocker != nil,
 		restartcheck.IsDataLossAccepted(s.Network, e.states.Layout.Name(node.Ordinal)), s.Network.Status.Token)
 	return e.memo.run(key, s.Now(), e.mayReuse && !isKeyAtRisk, func() ([]workload.Reference, error) {
 		err := precondition.CheckAll(ctx, subject)

@@ -72,8 +72,8 @@ type Cluster struct {
 	Fail func(error)
 	// DeniesPods is true if admission control denies every new pod.
 	DeniesPods bool
-	// ShowsServices lets the runs get Services.
-	ShowsServices bool
+	// ShowsSettings lets the runs get Services and all ConfigMaps.
+	ShowsSettings bool
 	// NodeOptions must be set before the first pod is created.
 	NodeOptions NodeOptions
 

@@ -138,7 +138,7 @@ func (c *connection) RoundTrip(r *http.Request) (_ *http.Response, err error) {
 
 // hides reports whether a read is denied.
 func (c *Cluster) hides(q request) bool {
-	return !q.wantsMetadata() && (q.resource == Services && !c.ShowsServices || q.resource == Claims) || gitOpsSettings.MatchString(q.URL.Path)
+	return !q.wantsMetadata() && (q.resource == Services && !c.ShowsSettings || q.resource == Claims) || gitOpsSettings.MatchString(q.URL.Path)
 }
 
 func (q request) wantsMetadata() bool {

@@ -53,10 +53,10 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, abandonDe
 	return res, err
 }
 
-// startPodsDespiteRefusal starts the missing pods of the consensus set's members after the plan of a scale-up was
-// refused. Reconcile repairs a missing pod with the same scale-up, so the refusal would last until the chain jails them.
+// startPodsDespiteRefusal starts the missing pods of the consensus set's members after a plan was
+// refused. Reconcile repairs a missing pod with the same operation, so the refusal would last until the chain jails them.
 func startPodsDespiteRefusal(ctx context.Context, s *step.Session, workloads *workload.NodeStates, planErr error) {
-	if !fault.HasCode(planErr, fault.Refused) || !operation.Get(s.Common.Operation).OnlyStakes() {
+	if !fault.HasCode(planErr, fault.Refused) || !RestoresMissingPods(s) {
 		return
 	}
 	if err := StartPodsWithUnchangedKeys(ctx, s, workloads); err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -24,8 +25,14 @@ import (
 // of blocks. The value equals the scale step's default for that wait.
 var doubleSignCheckTimeout = step.WaitLimit{Blocks: 30, MinDuration: 2 * time.Minute}
 
+// RestoresMissingPods reports whether a run is what starts the missing pods of staked validators: a scale-up, or the repair of a
+// scale-down whose pods a user has removed first.
+func RestoresMissingPods(s *step.Session) bool {
+	return operation.Get(s.Common.Operation).OnlyStakes() || finishesScaleDown(s)
+}
+
 // StartPodsWithUnchangedKeys starts the missing pods of the validators whose Secrets still hold the keys recorded in the status.
-// It is called when a scale-up is refused, for example because of another validator's key. The missing pods should
+// It is called when such a run is refused, for example because of another validator's key. The missing pods should
 // start anyway: the chain might need them for its quorum, and would jail their validators.
 func StartPodsWithUnchangedKeys(ctx context.Context, s *step.Session, workloads *workload.NodeStates) error {
 	missing := missingWithRecordedKeys(ctx, s, workloads)
