@@ -9,6 +9,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/remedy/edit"
@@ -27,9 +28,11 @@ func CheckRevision(vnet *v1alpha1.ValidatorNetwork, states *workload.NodeStates,
 		return err
 	}
 	if !state.CanCreateRevision(revision) {
+		// A node that crashes on its data would fail with the template too, and a rollback would take the template away again.
+		deploy := remedy.Roll(states.Layout.Name(ordinal)).WithParameter(operation.ParamNoRollback, state.Pod != nil && workload.IsCrashLooping(state.Pod))
 		return fault.New(fault.Refused, "%s cannot be restarted with its revision %s: %s would create the pod from another pod template",
 			displayName, revision, states.Layout.Workload(ordinal)).
-			WithAdvice("%s, or deploy it first: %s", remedy.FixTemplate.WithText("revert the pod template"), remedy.Roll(states.Layout.Name(ordinal)))
+			WithAdvice("%s, or deploy it first: %s", remedy.FixTemplate.WithText("revert the pod template"), deploy)
 	}
 	if guardswitch.DisabledByTest("upgrade-revisions") {
 		return nil

@@ -205,7 +205,7 @@ func (w *world) removeDrift(tried attempts) bool {
 	return !w.halted() && (pending && w.follow(message{Advice: remedy.Roll().Advice()}, tried) || w.follow(message{Advice: remedy.Scale(w.ownStaked()).Advice()}, tried))
 }
 
-// concede gives up a rule of the spec or the chain, or the requested count, repairs a volume by hand, or waits.
+// concede gives up a rule of the spec or the chain, the requested count or a pending edit, repairs a volume by hand, or waits.
 func (w *world) concede(m message, tried attempts) bool {
 	if w.carryOut(m, w.relax) {
 		return w.continueWith(m, tried, true)
@@ -217,6 +217,9 @@ func (w *world) concede(m message, tried attempts) bool {
 		return (c.Task() == remedy.RestoreData || c.Task() == remedy.FixNode && w.halted()) && w.forEach(w.restoreData)
 	}
 	if w.carryOut(m, restores) {
+		return w.continueWith(m, tried, true)
+	}
+	if w.carryOut(m, func(c remedy.Command) bool { return c.Task() == remedy.FixTemplate && w.revertPendingEdits() }) {
 		return w.continueWith(m, tried, true)
 	}
 	if m.asksFor(remedy.Wait) && tried.first(remedy.Wait) {

@@ -3,14 +3,17 @@ package sim
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/kube/configmaps"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -373,6 +376,28 @@ func (w *world) correct() bool {
 		w.setSoundTemplate()
 	}
 	return mistaken
+}
+
+// revertPendingEdits returns to the template and the flags of the signing validators, if none of them has the last edit.
+func (w *world) revertPendingEdits() (changed bool) {
+	if working, exists := w.cluster.Get(cluster.ConfigMaps, configmaps.WorkingName(flagsName)).(*corev1.ConfigMap); exists {
+		flags, _ := w.cluster.Get(cluster.ConfigMaps, flagsName).(*corev1.ConfigMap)
+		if changed = flags != nil && !maps.Equal(flags.Data, working.Data); changed {
+			w.putFlags(working.Data)
+		}
+	}
+	newest := template{edits: -1}
+	for _, v := range w.validators {
+		if w.mustSign(v) && w.votes(v, w.chain.Validator(v.operator).Key) && editOf(&v.container.pod.Spec) > newest.edits {
+			spec := &v.container.pod.Spec
+			newest = template{cluster.Main(spec).Image, behavior(spec), editOf(spec)}
+		}
+	}
+	if newest.edits < 0 || newest.edits >= w.template.edits {
+		return changed
+	}
+	w.setTemplate(newest)
+	return true
 }
 
 func (w *world) setSoundTemplate() {

@@ -192,7 +192,7 @@ func TestOnlyTheNetworksOwnSettingsAreCopiedOrRestored(t *testing.T) {
 	const pod = `spec: {restartPolicy: Always, containers: [{name: app, image: app, envFrom: [{configMapRef: {name: node}}]}]}`
 	const template = `selector: {matchLabels: {a: b}}, template: {metadata: {labels: {a: b}}, ` + pod + `}`
 	create := func(object string) string {
-		return "create -f - <<'END'\n{metadata: {name: other}, " + object + "}\nEND"
+		return "create -f - <<'END'\n---\n{metadata: {name: other}, " + object + "}\nEND"
 	}
 	for obstacle, change := range map[string]string{
 		"pod other uses it too":         create("apiVersion: v1, kind: Pod, " + pod),

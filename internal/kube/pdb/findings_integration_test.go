@@ -34,6 +34,7 @@ func (s sharedSet) coverage(t *testing.T) *pdb.Coverage {
 func (s sharedSet) denying(t *testing.T, rule, unless string) {
 	t.Helper()
 	s.Shell(t, `kubectl create -f - <<'END'
+---
 {apiVersion: admissionregistration.k8s.io/v1, kind: ValidatingAdmissionPolicy, metadata: {name: `+s.NS+`},
  spec: {matchConstraints: {resourceRules: [{apiVersions: [v1], `+rule+`}]}, validations: [{expression: "`+unless+`", message: our policy forbids that}]}}
 ---

@@ -60,13 +60,14 @@ func (f *Planner) UpdatesToKeepRevision(node int) []workload.Update {
 	return []workload.Update{{Ordinal: node, BaseRevision: pending.ToRevision}}
 }
 
-// HasTemplateStagedSinceUpgrade reports whether a node's pod template was edited after the other nodes of its StatefulSet were upgraded.
-func (f *Planner) HasTemplateStagedSinceUpgrade(node int) bool {
+// MissedUpgradeAndTemplateIsStaged reports whether a node has missed an upgrade, and its pod template was edited after the other nodes of its
+// StatefulSet were upgraded.
+func (f *Planner) MissedUpgradeAndTemplateIsStaged(node int) bool {
 	var upgraded, current bool
 	for ordinal, other := range f.states.ByOrdinal {
 		if ordinal != node && other.Pod != nil && f.states.InSameStatefulSet(ordinal, node) && UpgradeThatOutdatesPod(f.vnet, other) == nil {
 			upgraded, current = true, current || !other.IsOutdated
 		}
 	}
-	return upgraded && !current
+	return upgraded && !current && UpgradeThatOutdatesPod(f.vnet, f.states.ByOrdinal[node]) != nil
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/configmaps"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -81,7 +82,8 @@ func PlanRestart(
 ) (*v1alpha1.Transition, error) {
 	node := observed.NodeStates.ByOrdinal[validator.Ordinal]
 	restart := NewTransition(v1alpha1.TransitionRestart, observed.Height, node)
-	target := rollout.NewPlanner(session.Network, observed.NodeStates).RestartTarget(validator.Ordinal,
+	planner := rollout.NewPlanner(session.Network, observed.NodeStates)
+	target := planner.RestartTarget(validator.Ordinal,
 		rollout.RestartRequest{DeploysTemplate: options.UseCurrentTemplate, NoRollback: options.NoRollback})
 	restart.FromRevision, restart.ToRevision, restart.NoRollback = target.FromRevision, target.ToRevision, target.NoRollback
 	switch {
@@ -105,10 +107,13 @@ func PlanRestart(
 			return nil, err
 		}
 	}
+	// A node that has missed an upgrade may need an edited template for its resync, which deploys none. The user can ask for that here.
+	preparesResync := options.NoRollback && slices.Contains(session.Common.Names, session.Layout.Name(validator.Ordinal)) && !workload.IsReady(node.Pod) &&
+		planner.MissedUpgradeAndTemplateIsStaged(validator.Ordinal) && plan.CheckTemplateAtHeight(session.Network, observed.NodeStates, validator.Ordinal, options.NextUpgrade) == nil
 	err = precondition.CheckAll(ctx, precondition.Subject{
 		Session: session, Ordinal: validator.Ordinal, Purpose: cmp.Or(options.Purpose, precondition.Restart), Action: precondition.Replace,
 		NodeStates: observed.NodeStates, Revision: restart.ToRevision, PlannedTransition: restart,
-		Plan: &precondition.Plan{Census: observed, Restart: RestartCheckInput(validator.Ordinal, restart), NextUpgrade: options.NextUpgrade},
+		Plan: &precondition.Plan{Census: observed, Restart: RestartCheckInput(validator.Ordinal, restart), NextUpgrade: options.NextUpgrade, RevisionChecked: preparesResync},
 	})
 	if err != nil || validator.SetEntry == nil || !observed.SignedRecently(validator.Identity.Address) {
 		return restart, err

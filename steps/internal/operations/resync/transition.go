@@ -16,6 +16,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
@@ -126,9 +127,10 @@ func (rs *resyncer) planRestart(ctx context.Context, observed *census.Census, va
 	if err := cmp.Or(plan.CheckTemplateAtHeight(rs.session.Network, observed.NodeStates, validator.Ordinal, chain.Upgrade{}), failedTemplateErr); err != nil {
 		return nil, err
 	}
-	if rs.RolloutPlanner(observed.NodeStates).HasTemplateStagedSinceUpgrade(validator.Ordinal) {
+	if rs.RolloutPlanner(observed.NodeStates).MissedUpgradeAndTemplateIsStaged(validator.Ordinal) {
 		return nil, fault.New(fault.Refused, "%s has a pending pod template, which the resync would deploy", rs.session.Layout.Workload(validator.Ordinal)).
-			WithAdvice("%s, then %s", remedy.FixTemplate.WithText("revert the template to the one that the upgraded nodes run"), remedy.RunCommandAgain)
+			WithAdvice("%s, or deploy it first: %s", remedy.FixTemplate.WithText("revert the template"),
+				remedy.Roll(rs.session.Layout.Name(validator.Ordinal)).WithParameter(operation.ParamNoRollback, true))
 	}
 	planned := gate.NewTransition(v1alpha1.TransitionResync, observed.Height, current)
 	planned.ToRevision, planned.NoRollback = current.TemplateRevision, true
