@@ -6,6 +6,7 @@ var BackupParameters = map[string][]Parameter{
 		{Name: "to", Default: "configmap/rollcall-backup", Description: backupLocation},
 		claimParameter,
 		{Name: "recipients", Description: "Comma-separated age public keys; if set, the validators' keys are included and encrypted to them."},
+		{Name: "withoutKeys", Kind: Boolean, Default: "false", Description: "Confirm a backup without the keys that Rollcall has generated."},
 		sharedParameter(ParamNetwork),
 	},
 	"restore-state": {

@@ -4,6 +4,9 @@
 // recipients, it has the keys of all members, candidates and retired validators, encrypted for those recipients. If the
 // genesis or a key that belongs in a Secret is missing, the step saves the rest and fails.
 //
+// Without recipients, the backup has no keys. If the genesis Job or add-candidate has generated a key, the step refuses
+// such a backup, unless ROLLCALL_BACKUP_WITHOUT_KEYS is true.
+//
 // A file or ConfigMap is replaced atomically, and only if it is a backup without any key that the new backup lacks.
 package backupstate
 
@@ -24,14 +27,19 @@ import (
 // Config holds the step's settings, which are read from environment variables.
 type Config struct {
 	step.Common
-	To         backup.Location `envconfig:"BACKUP_TO" default:"-" desc:"destination of the backup: - for standard output, a file path, or configmap/NAME"`
-	Recipients string          `envconfig:"BACKUP_RECIPIENTS" desc:"comma-separated age public keys; if set, the backup includes the validators' keys, encrypted for these recipients"`
+	To          backup.Location `envconfig:"BACKUP_TO" default:"-" desc:"destination of the backup: - for standard output, a file path, or configmap/NAME"`
+	Recipients  string          `envconfig:"BACKUP_RECIPIENTS" desc:"comma-separated age public keys; if set, the backup includes the validators' keys, encrypted for these recipients"`
+	WithoutKeys bool            `envconfig:"BACKUP_WITHOUT_KEYS" desc:"confirms a backup without the keys that Rollcall has generated"`
 }
 
 // Step is the backup-state command.
 var Step = step.New("backup-state", "write the network's state to a backup document", writeBackup)
 
 func writeBackup(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
+	recipients := strings.FieldsFunc(cfg.Recipients, func(r rune) bool { return r == ',' || r == ' ' || r == '\n' })
+	if cfg.WithoutKeys && len(recipients) > 0 {
+		return step.Result{}, fault.New(fault.Config, "a recipient and --without-keys contradict each other").WithAdvice("omit one of the two")
+	}
 	vnet, err := s.Store.Get(ctx)
 	if err != nil {
 		return step.Result{}, err
@@ -40,7 +48,7 @@ func writeBackup(ctx context.Context, s *step.Session, cfg Config) (step.Result,
 	if err != nil {
 		return step.Result{}, err
 	}
-	options := backup.Options{CreatedBy: cfg.User, Now: s.Now}
+	options := backup.Options{CreatedBy: cfg.User, Now: s.Now, Recipients: recipients, WithoutKeys: cfg.WithoutKeys}
 	options.Layout, err = workload.New(s.Clients, vnet).Layout(ctx)
 	if fault.HasCode(err, fault.Config) { // the StatefulSet may be lost, and the keys must still be saved
 		options.Layout, err = roster.LayoutOf(vnet), nil
@@ -48,8 +56,6 @@ func writeBackup(ctx context.Context, s *step.Session, cfg Config) (step.Result,
 	if err != nil {
 		return step.Result{}, err
 	}
-	isSeparator := func(r rune) bool { return r == ',' || r == ' ' || r == '\n' }
-	options.Recipients = append(options.Recipients, strings.FieldsFunc(cfg.Recipients, isSeparator)...)
 	doc, gaps, err := backup.Create(ctx, s.Clients, s.Store, networkLock, options)
 	if err != nil {
 		return step.Result{}, err

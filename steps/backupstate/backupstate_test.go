@@ -10,9 +10,12 @@ import (
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/nodeapi"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/backup"
 	"github.com/rollcall-dev/rollcall/steps/internal/steptest"
 )
@@ -63,6 +66,51 @@ func TestABackupCountsItsKeysAndNamesTheMissingOnes(t *testing.T) {
 				require.NoError(t, err)
 				require.Regexp(t, c.want, result.Message)
 			}
+		})
+	}
+}
+
+func TestABackupWithoutARecipient(t *testing.T) {
+	t.Parallel()
+	genesisOf := func(chainID string) runtime.Object {
+		summary := fmt.Sprintf(`{"chainID": %q, "nodes": [{"name": "validator-0"}]}`, chainID)
+		return &corev1.ConfigMap{
+			ObjectMeta: metav1.ObjectMeta{Name: nodeapi.GenesisConfigMap, Namespace: "test"}, Data: map[string]string{nodeapi.SummaryFile: summary},
+		}
+	}
+	secretWith := func(annotation string) runtime.Object {
+		return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "keys-5", Namespace: "test", Annotations: map[string]string{annotation: "validator-5"}}}
+	}
+	for name, c := range map[string]struct {
+		object    runtime.Object
+		isRefused bool
+	}{
+		"is refused if the genesis Job has generated the keys":     {genesisOf("demo-1"), true},
+		"is refused if add-candidate has generated a key":          {secretWith(roster.CandidateAnnotation), true},
+		"is written if the user has supplied every key":            {secretWith("example.com/owner"), false},
+		"is written if the generated genesis is another network's": {genesisOf("other-1"), false},
+	} {
+		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
+			f.Network.Spec.Chain.ChainID = "demo-1"
+			require.NoError(t, f.Kube.Tracker().Add(c.object))
+			s, config := f.Session(t), Config{To: backup.Location(t.TempDir() + "/backup.yaml")}
+			for _, config.DryRun = range []bool{true, false} {
+				_, err := writeBackup(t.Context(), s, config)
+				if !c.isRefused {
+					require.NoError(t, err)
+					continue
+				}
+				require.Equal(t, fault.Refused, fault.CodeOf(err), err)
+				require.NoFileExists(t, string(config.To))
+			}
+			config.WithoutKeys = true
+			result, err := writeBackup(t.Context(), s, config)
+			require.NoError(t, err)
+			require.Contains(t, result.Message, "no keys")
+
+			config.Recipients = "age1"
+			_, err = writeBackup(t.Context(), s, config)
+			require.ErrorContains(t, err, "contradict")
 		})
 	}
 }

@@ -22,7 +22,7 @@ func argoLogs(t *testing.T, d *demo) {
 		{"scale-down", "validators=4 dryRun=true", "Plan: scale-down from 5 to 4", "dry run"},
 		{"repair", "operation=scale-up validators=5", "Plan: ", `verified at height \d+: 5 validators`},
 		{"roll", "names=validator-4", "Plan: .*validator-4", `roll.* done at height \d+: 5 bonded, 5 signing`},
-		{"backup-state", "", "", "backup of network demo"},
+		{"backup-state", "withoutKeys=true", "", "backup of network demo"},
 		{"restore-state", "dryRun=true", "", "(nothing to restore|dry run)"},
 	} {
 		d.scene(t, "the proof of "+c.template, func(t *testing.T) string {

@@ -25,7 +25,7 @@ func restoreNamespace(t *testing.T, d *demo) {
 			"spec": m{"accessModes": []string{"ReadWriteOnce"}, "resources": m{"requests": m{"storage": "1Mi"}}}})
 		var said []string
 		for _, place := range [][]string{{"/backup/demo.yaml", "claim=backups"}, {"configmap/rollcall-backup", "claim="}} {
-			d.runTemplate(t, "backup-state", "to="+place[0], place[1], "network="+networkName).succeeded(t)
+			d.runTemplate(t, "backup-state", "to="+place[0], place[1], "withoutKeys=true", "network="+networkName).succeeded(t)
 			o := d.runTemplate(t, "restore-state", "from="+place[0], place[1], "dryRun=true").succeeded(t)
 			said = append(said, o.step(t, "restore-state").Message)
 		}

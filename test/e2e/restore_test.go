@@ -34,7 +34,8 @@ func restoreDevnet(t *testing.T, n *network) {
 	backup := filepath.Join(n.dir, "demo.yaml")
 	require.Contains(t, n.outputOf(t, fault.OK, "backup", "--to", backup, "--recipient", identity.Recipient().String()),
 		"the genesis, 16 consensus keys and 16 operator keys")
-	n.outputOf(t, fault.Refused, "backup", "--to", backup)
+	require.Contains(t, n.outputOf(t, fault.Refused, "backup"), "would omit keys")
+	n.outputOf(t, fault.Refused, "backup", "--without-keys", "--to", backup)
 	sent, last := n.transactions(t), n.audit.last
 
 	n.audit.haltExpected = true

@@ -78,7 +78,7 @@ func (s *sharedSite) resyncFromAPrivateArchive(t *testing.T) {
 	request := <-requests
 	_, password, _ := request.BasicAuth()
 	require.Equal(t, []string{secret, secret}, []string{password, request.URL.Query().Get("token")})
-	readable := s.kubectl(t, "get", "-o", "json", "vnet,dlock,workflows,jobs,pods,configmaps,events") + execute(t, "", "kubectl-rollcall", "-n", s.namespace, "backup")
+	readable := s.kubectl(t, "get", "-o", "json", "vnet,dlock,workflows,jobs,pods,configmaps,events") + execute(t, "", "kubectl-rollcall", "-n", s.namespace, "backup", "--without-keys")
 	close(searched)
 	s.requireExit(t, p, fault.OK)
 	readable += p.output.String() + s.kubectl(t, "logs", validator(2)) + s.kubectl(t, "logs", "--tail=-1", "--all-containers", "-l", "rollcall.dev/operation=resync")

@@ -23,7 +23,7 @@ func guideTranscripts(t *testing.T, n *network) {
 	plugin.record(t, "follow", fault.OK, "follow job/"+n.resource(t).Status.LastOperation.Run.Name)
 
 	backup := filepath.Join(n.dir, "demo.yaml")
-	plugin.record(t, "backup", fault.OK, "backup --to "+backup)
+	plugin.record(t, "backup", fault.OK, "backup --without-keys --to "+backup)
 	n.kubectl(t, "patch", "vnet", n.namespace, "--type=merge", "-p", `{"spec": {"safety": {"signedBlocks": 7}}}`)
 	plugin.record(t, "restore", fault.OK, "restore "+backup+" --yes")
 	require.NoError(t, os.WriteFile(backup, []byte(strings.Replace(readFile(t, backup), "validators: 4", "validators: 5", 1)), 0o600))

@@ -185,7 +185,8 @@ func TestABackupHasTheCandidatesAndTheGenesis(t *testing.T) {
 	v.must(t, "backup-state", "complete", withKeys)
 
 	t.Run("a backup without keys does not replace it", func(t *testing.T) {
-		v.run(t, "backup-state", "keyless", map[string]string{"BACKUP_TO": file}).is(t, 5, "specify a recipient")
+		v.run(t, "backup-state", "unconfirmed", nil).is(t, 5, "would omit keys", "ROLLCALL_BACKUP_RECIPIENTS", "ROLLCALL_BACKUP_WITHOUT_KEYS=true")
+		v.run(t, "backup-state", "keyless", map[string]string{"BACKUP_TO": file, "BACKUP_WITHOUT_KEYS": "true"}).is(t, 5, "specify a recipient")
 	})
 	require.NoError(t, secrets.Delete(t.Context(), candidate.Name, metav1.DeleteOptions{}))
 	t.Run("a missing key is a failure", func(t *testing.T) {

@@ -36,6 +36,7 @@ func (w *world) backupCommand(j *job, a history.Action) {
 		w.must(file.Close())
 	}
 	j.work, j.variables["To"] = runStep(backupstate.Step), backup.Location(w.backups.file)
+	j.variables["WithoutKeys"] = true
 }
 
 // requestRestore records that the user asks for the count and the members of the backup (I4).

@@ -27,12 +27,19 @@ func backupState() backupWorkflow {
 		Name: "to-configmap", Description: "Writes the document to a ConfigMap.", Steps: []string{name}, DeadlineSeconds: 600,
 		Pod:    argoPod{"rollcall", name},
 		Inputs: operation.BackupParameters[name],
-		Env:    []variable{{"ROLLCALL_NETWORK", input(operation.ParamNetwork)}, {"ROLLCALL_BACKUP_TO", input("to")}, {"ROLLCALL_BACKUP_RECIPIENTS", input("recipients")}},
+		Env: []variable{
+			{"ROLLCALL_NETWORK", input(operation.ParamNetwork)},
+			{"ROLLCALL_BACKUP_TO", input("to")},
+			{"ROLLCALL_BACKUP_RECIPIENTS", input("recipients")},
+			{"ROLLCALL_BACKUP_WITHOUT_KEYS", input("withoutKeys")},
+		},
 	}
 	return backupWorkflow{
-		Name: name, Title: "Back up the network's state", Usage: []string{"", " -p to=/backup/demo.yaml -p claim=backups"},
+		Name: name, Title: "Back up the network's state",
+		Usage: []string{" -p recipients=age1... -p to=/backup/demo.yaml -p claim=backups", " -p withoutKeys=true"},
 		Description: `Writes the ValidatorNetwork, its history and the lock's history as one document, to a ConfigMap or
-to a file on a PersistentVolume. Keys are included only if *recipients* is set, and are encrypted.`,
+to a file on a PersistentVolume. Keys are included only if *recipients* is set, and are encrypted.
+A backup that would omit keys that Rollcall has generated needs *withoutKeys*.`,
 		ConfigMap: t, Volume: withClaim(t, "to-volume", "Writes the document to a file on the claim's volume.", false),
 	}
 }

@@ -25,12 +25,18 @@ func parseBackupLocation(text string) (location backup.Location, err error) {
 func (o *globalOptions) backupCommand() *cobra.Command {
 	var destination string
 	var recipients []string
+	var withoutKeys bool
 	cmd := &cobra.Command{
 		Use:   "backup",
-		Short: "Write the network's state, its genesis and its keys to a backup document",
+		Short: "Back up the network's state, and with --recipient its keys",
+		Long: `Writes the ValidatorNetwork, the lock's history and a generated genesis as one document. With
+--recipient, the document also has the validators' keys, encrypted with age.
+
+Keys that the genesis Job or add-candidate has generated exist only in the cluster. A backup
+that would omit them is refused, unless --without-keys is set.`,
 		Example: `  kubectl rollcall backup --to demo.yaml --recipient age1...   # with the keys, encrypted
-  kubectl rollcall backup --to configmap/demo-backup           # without keys
-  kubectl rollcall backup > state.yaml`,
+  kubectl rollcall backup --to configmap/demo-backup --without-keys
+  kubectl rollcall backup --without-keys > state.yaml`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			location, err := parseBackupLocation(destination)
@@ -41,7 +47,8 @@ func (o *globalOptions) backupCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			stepResult, err := backupstate.Step.With(backupstate.Config{To: location, Recipients: strings.Join(recipients, ",")}).In(cmd.Context(), session)
+			config := backupstate.Config{To: location, Recipients: strings.Join(recipients, ","), WithoutKeys: withoutKeys}
+			stepResult, err := backupstate.Step.With(config).In(cmd.Context(), session)
 			if err == nil {
 				fmt.Fprintln(cmd.ErrOrStderr(), stepResult.Message)
 			}
@@ -51,6 +58,7 @@ func (o *globalOptions) backupCommand() *cobra.Command {
 	cmd.Flags().StringVar(&destination, "to", "-", "destination: - for standard output, a file, or configmap/NAME")
 	cmd.Flags().StringArrayVar(&recipients, "recipient", nil,
 		"age public key; includes the validators' keys, encrypted for this recipient (repeatable)")
+	cmd.Flags().BoolVar(&withoutKeys, "without-keys", false, "confirm a backup without the keys that Rollcall has generated")
 	return cmd
 }
 

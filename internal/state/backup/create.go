@@ -19,6 +19,8 @@ type Options struct {
 	// Recipients are public keys for the encryption tool age (age-encryption.org). If there are any, the backup
 	// includes the validators' Secrets, encrypted for them.
 	Recipients []string
+	// WithoutKeys permits a backup without Recipients although Rollcall has generated keys for the network.
+	WithoutKeys bool
 	// Layout is the network's layout, with the first ordinal of its StatefulSet.
 	Layout roster.Layout
 	Now    func() time.Time
@@ -52,6 +54,11 @@ func Create(ctx context.Context, clients *kube.Clients, store *network.Store, ne
 		return nil, gaps, err
 	}
 	if len(options.Recipients) == 0 {
+		if !options.WithoutKeys {
+			if err := requireNoGeneratedKeys(ctx, clients, n, options.Layout, document.Genesis); err != nil {
+				return nil, gaps, err
+			}
+		}
 		return document, gaps, nil
 	}
 	expected := expectedKeys(n, options.Layout, document.Genesis)
