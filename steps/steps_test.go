@@ -124,3 +124,19 @@ func TestAResumedUpgradeHasTheTimeoutOfASubmittedOne(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, upgrade.DefaultMigrationTimeout, timeout)
 }
+
+// A new variable with a URL needs the check that TestARunDoesNotCopyTheCredentialsThatItWasGiven shows for the snapshot.
+func TestOnlyTheSnapshotOfAResyncIsAURL(t *testing.T) {
+	t.Parallel()
+	var found []string
+	for _, s := range steps.All {
+		var help strings.Builder
+		require.NoError(t, s.Help(&help))
+		for line := range strings.Lines(help.String()) {
+			if strings.HasPrefix(line, step.EnvPrefix+"_") && strings.Contains(line, "URL") {
+				found = append(found, s.Name()+" "+strings.Fields(line)[0])
+			}
+		}
+	}
+	require.ElementsMatch(t, []string{"plan ROLLCALL_SNAPSHOT", "resync ROLLCALL_SNAPSHOT"}, found)
+}

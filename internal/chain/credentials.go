@@ -58,21 +58,38 @@ func IsCredentialReference(address string) bool {
 // omittedURLSuffix replaces the parts of a URL that may hold credentials.
 const omittedURLSuffix = "/..."
 
-// WithoutCredentials returns a URL without its user, path and query, because providers put tokens into
+// WithoutCredentials returns a URL without its user, path, query and fragment, because providers put tokens into
 // each of them. Other text is unchanged.
 func WithoutCredentials(address string) string {
 	parsed, err := url.Parse(address)
 	if err != nil || parsed.Host == "" {
 		return address
 	}
-	if parsed.User == nil && parsed.RawQuery == "" && strings.Trim(parsed.Path, "/") == "" {
+	if parsed.User == nil && parsed.RawQuery+parsed.Fragment+strings.Trim(parsed.Path, "/") == "" {
 		return address
 	}
 	return parsed.Scheme + "://" + parsed.Host + omittedURLSuffix
 }
 
-// MayHoldCredentials reports whether a URL might contain credentials, because it has a user, a path or a query. It is
-// false for a URL that refers to variables, because the credentials are then in the variables.
+// switchesOnly matches a query such as raw=true or dl=1, whose values are too short for a token.
+var switchesOnly = regexp.MustCompile(`^(\w+=(true|false|0|1)(&|$))*$`)
+
+// HasCredentials reports whether a URL must be kept in a Secret. That is so if it has one of these parts:
+//   - a user;
+//   - a query, unless it has only switches, or takes its token from a variable;
+//   - a fragment such as #private, with which a user marks a token in the path. A fragment is never sent to the server.
+func HasCredentials(address string) bool {
+	parsed, err := url.Parse(address)
+	if err != nil {
+		return false
+	}
+	isQueryPublic := switchesOnly.MatchString(parsed.RawQuery) || credentialReference.MatchString(parsed.RawQuery)
+	isMarked := parsed.Fragment != "" && !credentialReference.MatchString(address)
+	return parsed.User != nil || !isQueryPublic || isMarked
+}
+
+// MayHoldCredentials is like HasCredentials, but is also true for a path, in which a token looks like a file's name. A URL that
+// refers to a variable is assumed to have its token there.
 func MayHoldCredentials(address string) bool {
-	return WithoutCredentials(address) != address && !credentialReference.MatchString(address)
+	return HasCredentials(address) || WithoutCredentials(address) != address && !credentialReference.MatchString(address)
 }

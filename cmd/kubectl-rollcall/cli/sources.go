@@ -16,7 +16,7 @@ import (
 // is passed in a Secret instead.
 
 // checkSources validates the image and the snapshot URL of an operation, before any object stores them. It returns a
-// secretURL if the snapshot URL may contain credentials and can be passed in a Secret.
+// secretURL if the snapshot URL may contain credentials and can be passed in a Secret. It refuses credentials that no Secret can hold.
 func (t *target) checkSources(cmd *cobra.Command, values operation.Values) (*secretURL, error) {
 	if err := step.CheckImage(t.planConfig.Image); t.planConfig.Image != "" && err != nil {
 		return nil, err
@@ -25,14 +25,16 @@ func (t *target) checkSources(cmd *cobra.Command, values operation.Values) (*sec
 	if err != nil || !chain.MayHoldCredentials(request.Snapshot) {
 		return nil, err
 	}
-	if isDryRun(values) { // a dry run downloads nothing, so it does not need the credentials
+	urlInSecret, err := t.prepareSecretURL(cmd.Context(), request.Snapshot)
+	switch noSecret := fault.HasCode(err, fault.Config); { // a Secret cannot be used, for example because the pod does not load it
+	case noSecret && chain.HasCredentials(request.Snapshot):
+		return nil, fault.New(fault.Refused, "the snapshot's URL has credentials, and cannot be passed in a Secret; nothing was changed").Wrap(err)
+	case isDryRun(values): // a dry run downloads nothing, so it does not need the credentials
 		values[operation.ParamSnapshot] = chain.WithoutCredentials(request.Snapshot)
 		return nil, nil
-	}
-	urlInSecret, err := t.prepareSecretURL(cmd.Context(), request.Snapshot)
-	if fault.HasCode(err, fault.Config) { // a Secret cannot be used, for example because the pod does not load it
+	case noSecret: // every archive's URL has a path, so a path alone is no reason to refuse
 		fmt.Fprintf(cmd.ErrOrStderr(), "warning: every viewer of the namespace can read the URL in the run\n"+
-			"cause: %v\nnext:  if the URL has credentials, pass it in a Secret; see docs/reference/snapshots.md#private-archives\n", err)
+			"cause: %s\nnext:  if its path has a token, append #private to the URL\n", fault.Describe(err).Summary)
 		return nil, nil
 	}
 	return urlInSecret, err

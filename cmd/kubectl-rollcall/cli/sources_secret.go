@@ -14,11 +14,14 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/rand"
 
+	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
@@ -35,7 +38,7 @@ func (t *target) prepareSecretURL(ctx context.Context, address string) (*secretU
 	clients, layout := t.session.Clients, t.session.Layout
 	ordinal, known := layout.Ordinal(t.argumentValue)
 	if !known {
-		return nil, fault.New(fault.Config, "%s is not a validator's name", t.argumentValue)
+		return nil, fault.New(fault.Config, "%s is not a validator's name", t.argumentValue).WithAdvice("list the validators with: %s", remedy.Status())
 	}
 	if err := t.checkURLCanBeInSecret(ordinal, address); err != nil {
 		return nil, err
@@ -57,7 +60,9 @@ func (t *target) prepareSecretURL(ctx context.Context, address string) (*secretU
 	snapshotURL := &secretURL{clients, prefix + strings.ToUpper(rand.String(8)), address}
 	for _, container := range []corev1.Container{runningContainer, workload.TemplateNodeContainer(statefulSet)} {
 		if nodepod.UsesWrapper(container) && !nodepod.MightHaveEnvVar(container, snapshotURL.dataKey) {
-			return nil, fault.New(fault.Config, "container %s of %s does not load Secret %s", container.Name, t.argumentValue, nodepod.SnapshotSecret)
+			return nil, fault.New(fault.Config, "container %s of %s does not load Secret %s", container.Name, t.argumentValue, nodepod.SnapshotSecret).
+				WithAdvice("add envFrom: [{secretRef: {name: %s, optional: true}}] to that container in the pod template, then run: %s",
+					nodepod.SnapshotSecret, remedy.Roll(t.argumentValue).WithParameter(operation.ParamNoRollback, true))
 		}
 	}
 	secret, err := clients.Kube.CoreV1().Secrets(clients.Namespace).Get(ctx, nodepod.SnapshotSecret, metav1.GetOptions{})
@@ -74,9 +79,14 @@ func (t *target) prepareSecretURL(ctx context.Context, address string) (*secretU
 
 // checkURLCanBeInSecret returns a fault.Config error if the operation needs the literal URL, and cannot use a reference to the Secret.
 func (t *target) checkURLCanBeInSecret(ordinal int, address string) error {
+	if len(chain.CredentialVariables(address)) > 0 {
+		return fault.New(fault.Config, "the URL also refers to a variable, which is not replaced within a Secret").
+			WithAdvice("specify the whole URL without variables, or one variable that holds the whole URL")
+	}
 	transition := network.TransitionOf(t.network, ordinal)
 	resyncing := transition != nil && transition.Resync != nil && transition.Stalled == ""
-	if resyncing && transition.Resync.Snapshot == address {
+	// A reference starts the download again. That is the lesser harm only if the URL is known to have credentials.
+	if resyncing && transition.Resync.Snapshot == address && !chain.HasCredentials(address) {
 		return fault.New(fault.Config, "the command continues a resync that was started with this URL")
 	}
 	return nil

@@ -15,9 +15,9 @@ import (
 
 const privateArchive = "https://ann:s3cret@example.com/s3cret.tar?token=s3cret"
 
-func TestAURLThatNoSecretCanHoldGetsAWarningBeforeTheQuestion(t *testing.T) {
+func TestAPathThatNoSecretCanHoldGetsAWarningBeforeTheQuestion(t *testing.T) {
 	t.Parallel()
-	for address, warns := range map[string]bool{privateArchive: true, "https://example.com/s3cret.tar": true, "https://example.com/{ROLLCALL_RPC_TOKEN}": false, "{ROLLCALL_RPC_SNAPSHOT}": false} {
+	for address, warns := range map[string]bool{"https://example.com/s3cret.tar": true, "https://example.com/{ROLLCALL_RPC_TOKEN}": false, "{ROLLCALL_RPC_SNAPSHOT}": false} {
 		var j finishedJob
 		var screen strings.Builder
 		require.NoError(t, answered(t, &j, "resync validator-1 --snapshot "+address, strings.NewReader("yes"), &screen))
@@ -56,14 +56,13 @@ func TestAURLWithCredentialsIsPassedInASecret(t *testing.T) {
 	for name, c := range map[string]struct {
 		node, suffix, submitted string
 		patches                 int
-		warns, fails            bool
+		fails                   bool
 	}{
-		"a repeated command":        {node: current, submitted: `{ROLLCALL_RPC_STORED_1_A}`, patches: 1},
-		"another URL":               {node: current, suffix: "2", submitted: `{ROLLCALL_RPC_STORED_1_\w{8}}`, patches: 1},
-		"a failed run":              {node: current, suffix: " --wait", fails: true, submitted: `{\w+}`, patches: 1},
-		"a dry run":                 {node: current, suffix: " --dry-run", submitted: `https://example.com/\.\.\.`},
-		"without rollcall-node":     {node: `{}`, submitted: `{\w+}`, patches: 1},
-		"a node without the Secret": {node: `{"command":["rollcall-node"]}`, submitted: `https://ann:.*`, warns: true},
+		"a repeated command":    {node: current, submitted: `{ROLLCALL_RPC_STORED_1_A}`, patches: 1},
+		"another URL":           {node: current, suffix: "2", submitted: `{ROLLCALL_RPC_STORED_1_\w{8}}`, patches: 1},
+		"a failed run":          {node: current, suffix: " --wait", fails: true, submitted: `{\w+}`, patches: 1},
+		"a dry run":             {node: current, suffix: " --dry-run", submitted: `https://example.com/\.\.\.`},
+		"without rollcall-node": {node: `{}`, submitted: `{\w+}`, patches: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -72,7 +71,7 @@ func TestAURLWithCredentialsIsPassedInASecret(t *testing.T) {
 			out, log, err := typed(t, append(strings.Fields("resync validator-1 --yes --wait=false --snapshot "+privateArchive+c.suffix), j.cluster(t))...)
 			require.Equal(t, c.fails, err != nil, err)
 			require.NotContains(t, out+log, "s3cret")
-			require.Equal(t, c.warns, strings.Contains(log, "warning: "), log)
+			require.NotContains(t, log, "warning: ")
 			require.Regexp(t, "(?m)^SNAPSHOT="+c.submitted+"$", strings.Join(j.variables(), "\n"))
 			require.Len(t, patches, c.patches, "only a success removes the entry")
 		})

@@ -5,7 +5,6 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
-	"strings"
 
 	"go.yaml.in/yaml/v4"
 
@@ -22,28 +21,16 @@ type credential struct {
 	address  chain.Endpoint
 }
 
-// mayHoldCredential reports whether an RPC address has a part in which providers put API keys.
-func mayHoldCredential(endpoint chain.Endpoint) bool {
-	u, err := url.Parse(string(endpoint))
-	if err != nil {
-		return true
-	}
-	return u.User != nil || u.RawQuery != "" || strings.Trim(u.Path, "/") != ""
-}
-
 // credentials returns the URLs that the manifest must omit:
 //   - RPC URLs that may contain an API key;
-//   - download URLs that have a user name, or the same host as such an RPC URL;
-//   - a snapshot URL with a query, which may be a signature;
-//   - a snapshot URL with a fragment. Users append a fragment such as #private to mark a URL whose path contains
-//     a token. The fragment is never sent to the server.
+//   - download URLs that have credentials, or the same host as such an RPC URL.
 func (j *Join) credentials() (all []credential) {
 	if j == nil {
 		return nil
 	}
 	var privateHosts []string
 	for i, endpoint := range j.RPC {
-		if mayHoldCredential(endpoint) {
+		if chain.MayHoldCredentials(string(endpoint)) {
 			all = append(all, credential{chain.CredentialPrefix + strconv.Itoa(i+1), endpoint})
 			if u, err := url.Parse(string(endpoint)); err == nil {
 				privateHosts = append(privateHosts, u.Hostname())
@@ -59,8 +46,7 @@ func (j *Join) credentials() (all []credential) {
 		if err != nil {
 			continue
 		}
-		privateSnapshot := u.RawQuery+u.Fragment != "" && string(download.address) == j.SnapshotURL
-		if u.User != nil || slices.Contains(privateHosts, u.Hostname()) || privateSnapshot {
+		if chain.HasCredentials(string(download.address)) || slices.Contains(privateHosts, u.Hostname()) {
 			all = append(all, download)
 		}
 	}

@@ -1,16 +1,40 @@
 package devnet
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/rollcall-dev/rollcall/internal/chain"
 )
 
-func TestTheManifestHasNoPresignedSnapshotURL(t *testing.T) {
+func TestTheManifestHasNoCredentials(t *testing.T) {
 	t.Parallel()
-	j := &Join{GenesisURL: "https://example.com/genesis.json?raw=true", SnapshotURL: "https://files.example.com/data.tar?X-Amz-Signature=s3cret"}
-	require.Equal(t, "{ROLLCALL_RPC_SNAPSHOT}", j.manifestURL(j.SnapshotURL))
-	require.Equal(t, j.GenesisURL, j.manifestURL(j.GenesisURL))
+	for flag, set := range map[string]func(*Join, string){
+		"--genesis":  func(j *Join, address string) { j.GenesisURL = address },
+		"--snapshot": func(j *Join, address string) { j.SnapshotURL = address },
+		"--rpc":      func(j *Join, address string) { j.RPC[0] = chain.Endpoint(address) },
+	} {
+		for kind, address := range map[string]string{
+			"a password":     "https://ann:s3cret@example.com/file",
+			"a signature":    "https://example.com/file?X-Amz-Signature=s3cret",
+			"a private path": "https://example.com/s3cret/file#private",
+		} {
+			t.Run(flag+" with "+kind+" becomes a reference to a Secret", func(t *testing.T) {
+				t.Parallel()
+				o := options(t, func(o *Options) {
+					o.Join = &Join{GenesisURL: "https://public.example/genesis.json?raw=true", RPC: []chain.Endpoint{"https://a:443", "https://b:443"}}
+					set(o.Join, address)
+				})
+				text, _ := file(t, o)
+				require.NotContains(t, text, "s3cret")
+				require.Regexp(t, flag+`(-url)?=\{ROLLCALL_RPC_\w+\}`, text)
+				require.Equal(t, flag != "--genesis", strings.Contains(text, "genesis.json?raw=true"), "a public URL needs no Secret")
+				require.Contains(t, o.credentialAdvice()[0], "create secret generic rollcall-settings")
+			})
+		}
+	}
 }
 
 func TestASnapshotURLInTheManifestGetsAdviceThatWorks(t *testing.T) {

@@ -69,13 +69,18 @@ func credentialEnvVars(snapshotURL string) (env []corev1.EnvVar) {
 	return env
 }
 
-// warnOfCredentialsInURL logs a warning if the URL itself may contain credentials. The warning is for users who start
-// the resync with argo submit or a Job, and so do not see the warning of kubectl rollcall. Other users can read the
-// URL, because the ValidatorNetwork's status keeps it until the resync ends, so that a later run can continue an
-// interrupted resync.
-func warnOfCredentialsInURL(log *slog.Logger, snapshotURL string) {
-	if chain.MayHoldCredentials(snapshotURL) {
-		log.Warn("every viewer of the namespace can read the snapshot's URL in this run; if the URL has credentials, revoke them after the resync, " +
+// checkURLMayBeStored refuses a URL with credentials, which a user has passed to argo submit or to a Job. The resync would copy it to the
+// status, a ConfigMap and the download Job, and a run has no permission to write a Secret. A path, which may have a token, causes a warning.
+func checkURLMayBeStored(log *slog.Logger, snapshotURL, validatorName string) error {
+	const entry = nodepod.SnapshotPrefix + "URL"
+	switch {
+	case chain.HasCredentials(snapshotURL):
+		return fault.New(fault.Refused, "the snapshot's URL has credentials, which every viewer of the namespace can read in this run; nothing was changed").
+			WithAdvice("revoke them; store a new URL as the entry %s of Secret %s, and pass {%s} in its place, or let the plugin do that: %s",
+				entry, nodepod.SnapshotSecret, entry, remedy.Resync(validatorName).WithParameter(operation.ParamSnapshot, "URL"))
+	case chain.MayHoldCredentials(snapshotURL):
+		log.Warn("every viewer of the namespace can read the snapshot's URL in this run; if its path has a token, revoke it after the resync, " +
 			"and pass the next URL in Secret " + nodepod.SnapshotSecret + ": see docs/reference/snapshots.md#private-archives")
 	}
+	return nil
 }

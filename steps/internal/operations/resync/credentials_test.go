@@ -7,6 +7,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/steps/internal/steptest"
 )
 
 func TestAStoredURLIsDescribedWithoutItsVariable(t *testing.T) {
@@ -62,8 +65,25 @@ func TestOnlyALiteralURLCausesAWarning(t *testing.T) {
 	t.Parallel()
 	for address, warns := range map[string]bool{"https://example.com/s3cret.tar": true, "{ROLLCALL_RPC_STORED_URL}": false, "": false} {
 		var log bytes.Buffer
-		warnOfCredentialsInURL(slog.New(slog.NewTextHandler(&log, nil)), address)
+		require.NoError(t, checkURLMayBeStored(slog.New(slog.NewTextHandler(&log, nil)), address, "validator-0"))
 		require.Equal(t, warns, log.Len() > 0, address)
 		require.NotContains(t, log.String(), "s3cret")
+	}
+}
+
+func TestARunDoesNotCopyTheCredentialsThatItWasGiven(t *testing.T) {
+	t.Parallel()
+	for name, address := range map[string]string{
+		"a password is refused":                    "https://ann:s3cret@example.com/a.tar",
+		"a signature is refused":                   "https://example.com/a.tar?X-Amz-Signature=s3cret",
+		"a password beside a reference is refused": "https://ann:s3cret@example.com/{ROLLCALL_RPC_PATH}",
+	} {
+		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
+			f.Network.Spec.Chain.Adapter = "cosmos"
+			_, err := checkRequest(f.Session(t, "validator-0"), Source{Snapshot: address}, true)
+			require.Equal(t, fault.Refused, fault.CodeOf(err), err)
+			require.ErrorContains(t, err, "{ROLLCALL_RPC_STORED_URL}")
+			require.NotContains(t, err.Error(), "s3cret")
+		})
 	}
 }

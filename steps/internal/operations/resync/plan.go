@@ -104,7 +104,9 @@ func checkRequest(s *step.Session, source Source, confirmed bool) (request v1alp
 	if err != nil {
 		return request, err
 	}
-	warnOfCredentialsInURL(s.Log, request.Snapshot)
+	if err := checkURLMayBeStored(s.Log, request.Snapshot, s.Common.Names[0]); err != nil {
+		return request, err
+	}
 	if s.LockHold != nil && !confirmed && !request.KeepOld {
 		return request, fault.New(fault.Config, "a resync deletes the chain data of %s", s.Common.Names[0]).
 			WithAdvice("confirm with --yes, or keep the data with --keep-old (in a workflow: -p yes=true or -p keepOld=true)")
