@@ -31,6 +31,7 @@ const (
 	ParamHaltHeight       = "haltHeight"
 	ParamPropose          = "propose"
 	ParamSnapshot         = "snapshot"
+	ParamWithoutFence     = "withoutFence"
 	ParamKeepOld          = "keepOld"
 	ParamYes              = "yes"
 	ParamNetwork          = "network"
@@ -252,6 +253,10 @@ ValidatorNetworks on the same chain, run the operation in both of them.`,
 				Description: "Confirm that the remote signer that had the key is stopped and cannot sign again.",
 			},
 			{
+				Name: ParamWithoutFence, Kind: Boolean, Default: "false",
+				Description: "Confirm a move to another network although Rollcall cannot keep the source's pod from loading the key again.",
+			},
+			{
 				Name: ParamSide, Description: "Direction of a move between two ValidatorNetworks: in for the destination, out for the source.",
 				Choices: []Choice{
 					{"in", "Move the key from another network to this network."},
@@ -275,7 +280,8 @@ ValidatorNetworks on the same chain, run the operation in both of them.`,
 To move a validator to another ValidatorNetwork on the same chain:
   1. In the destination, put a temporary key in the Secret and run with --in. The run ends
      when the node is synced.
-  2. In the source, run with --out. The run prints the minimum signing height N.
+  2. In the source, run with --out. The run prints the minimum signing height N. If it cannot
+     fence a source without rollcall-node, it is refused unless --without-fence is set.
   3. In the destination, put the validator's key in the Secret and run with --in --floor N.`,
 			Example: `  kubectl rollcall handover validator-2 --dry-run
   kubectl rollcall handover validator-2                    # from its Secret to a remote signer

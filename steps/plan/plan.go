@@ -37,6 +37,7 @@ type Config struct {
 	NoRollback   bool                   `split_words:"true" desc:"for a roll: keep the new pod template on a validator that does not sign with it, for releases that migrate data"`
 	AtOnce       operation.RestartLimit `split_words:"true" default:"1" desc:"for a roll: maximum number of concurrent restarts, or auto"`
 	OldIsStopped bool                   `split_words:"true" desc:"for a handover: confirms that the remote signer that had the key is stopped and cannot sign again"`
+	WithoutFence bool                   `split_words:"true" desc:"for a handover to another network: confirms it although the source's pod cannot be kept from loading the key again"`
 	To           string                 `desc:"for a handover: the member cluster to which the validator moves"`
 	Floor        int                    `desc:"for a handover to this network: the minimum signing height that the source network printed; if unset, the node runs without the key"`
 
@@ -105,7 +106,7 @@ func planUpgrade(ctx context.Context, s *step.Session, cfg Config) (step.Result,
 }
 
 func planHandover(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
-	return handover.Plan(ctx, s, handover.Request{Floor: int64(cfg.Floor), OldIsStopped: cfg.OldIsStopped, To: cfg.To})
+	return handover.Plan(ctx, s, handover.Request{Floor: int64(cfg.Floor), OldIsStopped: cfg.OldIsStopped, WithoutFence: cfg.WithoutFence, To: cfg.To})
 }
 
 func planRotation(ctx context.Context, s *step.Session, _ Config) (step.Result, error) {

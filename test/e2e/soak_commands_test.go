@@ -96,7 +96,7 @@ func (s *soak) request(t *testing.T, a history.Action) []string {
 		return []string{"handover", name}
 	case history.HandoverOut:
 		s.movedOut[a.Validator] = true
-		return []string{"handover", name, "--out"}
+		return []string{"handover", name, "--out", "--without-fence"}
 	case history.RollOne:
 		return []string{"roll", name, "--ready-timeout=45s"}
 	case history.RollNoRollback:

@@ -68,6 +68,8 @@ func TestAKeyMovesToAnotherNetwork(t *testing.T) {
 
 	var floor string
 	t.Run("the old network lets go, killed in between", func(t *testing.T) {
+		west.run(t, "run", "unconfirmed", out).is(t, 5, "cannot be fenced")
+		out["WITHOUT_FENCE"] = "true"
 		e := west.run(t, "run", "still there", out)
 		e.is(t, 2)
 		west.leavePublicHalf(t, 2)
@@ -76,6 +78,7 @@ func TestAKeyMovesToAnotherNetwork(t *testing.T) {
 		first.await(t, "restarting validator-2")
 		first.kill(t)
 		n.WaitSigned(census.CommitWindow, 0, 1, 3)
+		delete(out, "WITHOUT_FENCE") // a release that has begun needs no second confirmation
 		second := west.start(t, "run", "lets go", out)
 		second.await(t, "released its key at height")
 		second.kill(t)

@@ -352,7 +352,7 @@ func (w *world) command(a history.Action, v *validator) *job {
 	case history.Handover, history.HandoverOut:
 		c.Operation, v.handover = operation.Handover, true
 		if a.Kind == history.HandoverOut {
-			c.Side = step.SideOut
+			c.Side, j.variables["WithoutFence"] = step.SideOut, true
 		}
 	default:
 		w.rollCommand(j, a)

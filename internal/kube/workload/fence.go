@@ -2,6 +2,7 @@ package workload
 
 import (
 	"context"
+	"encoding/json"
 	"slices"
 	"time"
 
@@ -53,6 +54,19 @@ func Fence(ctx context.Context, clients *kube.Clients, name string, auth WriteAu
 		return scaleToZeroAndGatePatch(map[string]string{"name": KeyMovedGate})
 	})
 	return err
+}
+
+// DryRunFence returns the error with which Fence would fail.
+func DryRunFence(ctx context.Context, clients *kube.Clients, set *appsv1.StatefulSet) error {
+	if owner := controllerOf(set); owner != "" {
+		return OperatorOwnedError(set.Name, owner)
+	}
+	spec, _ := scaleToZeroAndGatePatch(map[string]string{"name": KeyMovedGate})
+	patch, err := json.Marshal(map[string]any{"spec": spec})
+	if err != nil {
+		return err
+	}
+	return (&statefulSet{clients, set.Name}).object().dryRunPatch(ctx, patch)
 }
 
 // Unfence removes KeyMovedGate, and reports whether the StatefulSet had it. In that case it also scales the StatefulSet

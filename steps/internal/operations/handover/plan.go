@@ -34,6 +34,8 @@ type Request struct {
 	Floor int64
 	// OldIsStopped is a user's confirmation that the previous remote signer is stopped.
 	OldIsStopped bool
+	// WithoutFence is a user's confirmation that the key may move to another network although its source cannot be fenced.
+	WithoutFence bool
 	// To is the Kubernetes cluster to which the validator moves. It is empty if the validator stays.
 	To string
 }
@@ -50,6 +52,12 @@ func Plan(ctx context.Context, s *step.Session, request Request) (step.Result, e
 	}
 	if request.To != "" {
 		return planClusterMove(ctx, s, request, ordinal)
+	}
+	// This refusal precedes those that advise the user to remove the key, or to stop its signer.
+	if s.Common.Side == step.SideOut && !request.WithoutFence {
+		if err := requireFence(ctx, s, ordinal); err != nil {
+			return step.Result{}, err
+		}
 	}
 	return planKeyHandover(ctx, s, request, ordinal)
 }

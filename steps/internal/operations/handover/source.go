@@ -2,12 +2,14 @@ package handover
 
 import (
 	"context"
-	"errors"
 	"fmt"
+	"slices"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/census/keycopy"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
@@ -15,6 +17,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -106,32 +110,64 @@ func checkKeyNotRestored(ctx context.Context, s *step.Session, ordinal int) erro
 				s.Layout.ConsensusKeyEntry(ordinal), s.Network.Spec.Keys.PublicEntry), releaseCommand(s, ordinal))
 }
 
+// statefulSetToFence returns the StatefulSet to fence when a validator's key moves to another ValidatorNetwork; nil if the source needs
+// no fence. A fault.Config error means that the source needs a fence, and cannot have one.
+func statefulSetToFence(ctx context.Context, s *step.Session, ordinal int) (*appsv1.StatefulSet, error) {
+	statefulSet, err := workload.StatefulSetOf(ctx, s.Clients, s.Layout, ordinal)
+	switch {
+	case err != nil:
+		return nil, err
+	case nodepod.UsesWrapper(workload.TemplateNodeContainer(statefulSet)): // rollcall-node refuses a released key
+		return nil, nil
+	case !s.Layout.HasOwnStatefulSet(ordinal) || s.Layout.SharesSigner(ordinal):
+		return nil, fault.New(fault.Config, "the fence needs a validator with one node in a StatefulSet of its own")
+	case s.Network.Spec.Workload.Template != "":
+		return nil, fault.New(fault.Config, "spec.workload.template is set, so Rollcall copies and starts the StatefulSets")
+	}
+	return statefulSet, nil
+}
+
+// requireFence refuses to release a key to another ValidatorNetwork if fenceSource would fail. It accepts a release that has begun,
+// because the validator is then missing blocks.
+func requireFence(ctx context.Context, s *step.Session, ordinal int) error {
+	pending := network.TransitionOf(s.Network, ordinal)
+	if pending != nil && pending.Side == plan.SideOut || slices.Contains(census.ValidatorsWithMovedKey(s.Network), ordinal) {
+		return nil
+	}
+	if err := s.Layout.RequireRestartable(ordinal); err != nil { // no confirmation would help
+		return err
+	}
+	statefulSet, err := statefulSetToFence(ctx, s, ordinal)
+	if statefulSet != nil {
+		err = workload.DryRunFence(ctx, s.ClientsOf(ordinal), statefulSet)
+	}
+	if err == nil || fault.HasCode(err, fault.Transient) {
+		return err
+	}
+	return fault.New(fault.Refused, "the pod of %s cannot be fenced, and would double-sign if the private key returned to its Secret",
+		s.Layout.DisplayName(ordinal)).Wrap(err).
+		WithAdvice("remove the key from every manifest, %s (in a workflow: -p withoutFence=true), and remove the source immediately afterwards",
+			remedy.SetParameterTask(operation.ParamWithoutFence, "run again with --without-fence"))
+}
+
 // fenceSource fences the source of a key that moves to another ValidatorNetwork. It does not wait for the pod, and only
 // warns of a failure. The reason is that the validator misses blocks until the user starts the destination. For that,
 // the user needs the minimum signing height, which this run prints only when it ends.
 func fenceSource(ctx context.Context, s *step.Session, ordinal int) {
 	ctx, cancel := context.WithTimeout(ctx, sourceTimeout)
 	defer cancel()
-	statefulSet, err := workload.StatefulSetOf(ctx, s.Clients, s.Layout, ordinal)
-	switch {
-	case err != nil:
-		// The error is logged below.
-	case nodepod.UsesWrapper(workload.TemplateNodeContainer(statefulSet)): // no fence is needed: the rollcall-node wrapper refuses a released key
-		return
-	case !s.Layout.HasNamedValidators() || s.Layout.SharesSigner(ordinal):
-		err = errors.New("the fence needs a validator with one node in a StatefulSet of its own")
-	case s.Network.Spec.Workload.Template != "":
-		err = errors.New("spec.workload.template is set, so Rollcall copies and starts the StatefulSets")
-	default:
+	statefulSet, err := statefulSetToFence(ctx, s, ordinal)
+	if statefulSet != nil {
 		err = gate.FenceOldNode(ctx, s, ordinal, s.Layout.Cluster(ordinal))
 	}
-	if err != nil {
+	switch {
+	case err != nil:
 		s.Log.Warn("pod "+s.Layout.PodName(ordinal)+
 			" is not fenced, and would double-sign if the private key returned to its Secret: remove the key from every manifest",
 			"error", err)
-		return
+	case statefulSet != nil:
+		s.Log.Info("StatefulSet " + statefulSet.Name + " is scaled to zero, and fenced with the scheduling gate " + workload.KeyMovedGate)
 	}
-	s.Log.Info("StatefulSet " + statefulSet.Name + " is scaled to zero, and fenced with the scheduling gate " + workload.KeyMovedGate)
 }
 
 // unfence removes the scheduling gate from a StatefulSet, so that the key can return to it.

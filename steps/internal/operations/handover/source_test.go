@@ -28,11 +28,11 @@ func TestNoKeyIsReleasedThatHelmWouldRestore(t *testing.T) {
 			secret := f.Validators[0].Secret(metav1.ObjectMeta{Name: "keys-0", Annotations: map[string]string{"meta.helm.sh/release-name": "node"}})
 			_, err := f.Kube.CoreV1().Secrets("test").Update(t.Context(), secret, metav1.UpdateOptions{})
 			require.NoError(t, err)
-			_, err = Plan(t.Context(), s, Request{})
+			_, err = Plan(t.Context(), s, Request{WithoutFence: true})
 			require.ErrorContains(t, err, "Helm would restore")
 			require.Equal(t, fault.Refused, fault.CodeOf(err))
 			s.LockHold = nil
-			_, dry := Plan(t.Context(), s, Request{})
+			_, dry := Plan(t.Context(), s, Request{WithoutFence: true})
 			require.EqualError(t, dry, err.Error())
 		})
 	}
