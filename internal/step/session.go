@@ -163,6 +163,15 @@ func (s *Session) FindNetwork(ctx context.Context) error {
 	return err
 }
 
+// FindReconciledNetwork is FindNetwork for the watcher and the reconcile CronJob; see network.Reconciled. The steps of a repair in this
+// process then get the same network by its name.
+func (s *Session) FindReconciledNetwork(ctx context.Context) (err error) {
+	if s.Common.Network, err = network.Reconciled(ctx, s.Clients, s.Common.Network); err != nil {
+		return err
+	}
+	return s.FindNetwork(ctx)
+}
+
 // UseStore selects the network that the session acts on.
 func (s *Session) UseStore(store *network.Store) {
 	s.Store = store

@@ -1,6 +1,8 @@
 // Package reconcile is the step that detects drift, a difference between the network's desired and observed state, and
 // starts its repair.
 //
+// Unless ROLLCALL_NETWORK is set, the step reconciles the oldest ValidatorNetwork of the namespace.
+//
 // For a network without drift, the step logs one line and writes nothing. If no ValidatorNetwork exists yet, the step
 // succeeds without an effect. A busy lock is not a failure either, because it means that another run is in progress.
 // The step releases the lock of a run that has ended, or that has not renewed the lock for its TTL, such as a run on a
@@ -46,7 +48,7 @@ func reconcile(ctx context.Context, s *step.Session, cfg Config) (step.Result, e
 		stop := extendDeadline(ctx, s.Log, jobs, cfg.RunName, cfg.JobDeadline)
 		defer stop()
 	}
-	if err := s.FindNetwork(ctx); errors.Is(err, network.ErrNoNetwork) {
+	if err := s.FindReconciledNetwork(ctx); errors.Is(err, network.ErrNoNetwork) {
 		return step.Result{Message: fmt.Sprintf("nothing to do yet: %s in namespace %s", network.ErrNoNetwork, s.Clients.Namespace)}, nil
 	} else if err != nil {
 		return step.Result{}, err

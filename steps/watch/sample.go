@@ -66,7 +66,7 @@ func newSampler(ctx context.Context, s *step.Session, onSample func(*sample)) *s
 			}
 		}
 		if session.Store == nil {
-			if err := session.FindNetwork(ctx); err != nil {
+			if err := session.FindReconciledNetwork(ctx); err != nil {
 				return nil, err
 			}
 		}

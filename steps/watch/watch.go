@@ -7,6 +7,9 @@
 // repair is retried with exponential backoff, or immediately if its inputs change. An upgrade or an unfinished change
 // of a validator, such as a restart, is retried within ten seconds. If no network exists yet, the watcher waits for one.
 //
+// Unless ROLLCALL_NETWORK is set, the watcher serves the oldest ValidatorNetwork of the namespace. If that network is
+// deleted and another exists, the watcher exits with 0, and its next container serves the other network.
+//
 // A periodic resync detects changes that produce no event, such as jailing. The reconcile CronJob guarantees that drift
 // is repaired; the watcher reduces the delay.
 package watch
@@ -59,8 +62,18 @@ func watch(ctx context.Context, session *step.Session, config Config) (step.Resu
 	if config.Debounce <= 0 || config.Resync <= 0 {
 		return step.Result{}, fault.New(fault.Config, "bad configuration: ROLLCALL_DEBOUNCE and ROLLCALL_RESYNC must be greater than 0s")
 	}
+	ctx, exit := context.WithCancel(ctx)
+	defer exit()
 	w := newWatcher(session, config, func(ctx context.Context, o reconciler.Options) (reconciler.Outcome, error) {
-		return reconciler.ReconcileOnce(ctx, session, o, run.Operate)
+		outcome, err := reconciler.ReconcileOnce(ctx, session, o, run.Operate)
+		if errors.Is(err, network.ErrNotFound) {
+			// The informers, the metrics and the board belong to one network, so only a new process can serve another.
+			if next, findErr := network.Reconciled(ctx, session.Clients, config.Network); findErr == nil && next != session.Store.Name() {
+				session.Log.Info("the network is deleted: exiting, to watch network " + next + " after the restart")
+				exit()
+			}
+		}
+		return outcome, err
 	})
 	w.metrics.live.current = newSampler(ctx, session, w.metrics.onSample).current
 	w.metrics.live.lastRead = w.network.Load
@@ -91,7 +104,7 @@ const networkPollInterval = 5 * time.Second
 // installation with --wait does not hang.
 func (w *watcher) awaitNetwork(ctx context.Context) error {
 	for logged := false; ; logged = true {
-		err := w.session.FindNetwork(ctx)
+		err := w.session.FindReconciledNetwork(ctx)
 		if !errors.Is(err, network.ErrNoNetwork) {
 			w.ready.Store(false)
 			return err

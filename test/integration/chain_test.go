@@ -352,6 +352,8 @@ func driftWithoutArgo(t *testing.T, w *world, n *localnet.Network, g *gateway) {
 	// the repair does not repeat it.
 	w.scaleByHand(t, 4)
 	n.StopNode(4, syscall.SIGTERM)
+	w.addSecondNetwork(t) // each step of the repair must still find the first
+	defer func() { require.NoError(t, w.networks().Delete(t.Context(), "another", metav1.DeleteOptions{})) }()
 	repairing := w.startAs(t, account, "reconcile", "left", env)
 	repairing.await(t, `"step":"acquire-lock"`)
 	reconcile("late").is(t, 0, "no drift: 4 validators are in the desired state")

@@ -105,23 +105,48 @@ func Find(ctx context.Context, clients *kube.Clients, name string) (*Store, erro
 	if name != "" {
 		return Open(clients, name), nil
 	}
-	list, err := clients.Dynamic.Resource(v1alpha1.NetworkResource).Namespace(clients.Namespace).List(ctx, metav1.ListOptions{Limit: 10})
+	names, err := namesOldestFirst(ctx, clients)
+	switch {
+	case err != nil:
+		return nil, err
+	case len(names) == 1:
+		return Open(clients, names[0]), nil
+	}
+	slices.Sort(names)
+	return nil, fault.New(fault.Config, "find network: namespace %s has several ValidatorNetworks: %s", clients.Namespace, strings.Join(names, ", ")).
+		WithAdvice("set %s", remedy.NetworkSetting)
+}
+
+// Reconciled returns the name of the network that the watcher and the reconcile CronJob serve: the configured name, or else that of the
+// namespace's oldest network. They are installed before any name is known, and a later network must not take them from the first.
+func Reconciled(ctx context.Context, clients *kube.Clients, configured string) (string, error) {
+	if configured != "" {
+		return configured, nil
+	}
+	names, err := namesOldestFirst(ctx, clients)
+	if err != nil {
+		return "", err
+	}
+	return names[0], nil
+}
+
+// namesOldestFirst returns the names of the namespace's networks, or an error if there is none.
+func namesOldestFirst(ctx context.Context, clients *kube.Clients) (names []string, _ error) {
+	list, err := clients.Dynamic.Resource(v1alpha1.NetworkResource).Namespace(clients.Namespace).List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return nil, explainAPIError(err, "list", clients.Namespace, "")
 	}
-	var names []string
-	for _, item := range list.Items {
-		names = append(names, item.GetName())
-	}
-	switch len(names) {
-	case 1:
-		return Open(clients, names[0]), nil
-	case 0:
+	if len(list.Items) == 0 {
 		return nil, fault.New(fault.Config, "find network: %w in namespace %s", ErrNoNetwork, clients.Namespace).
 			WithAdvice("create one with %s, or set %s", remedy.Adopt(), remedy.NamespaceSetting)
 	}
-	return nil, fault.New(fault.Config, "find network: namespace %s has several ValidatorNetworks: %s", clients.Namespace, strings.Join(names, ", ")).
-		WithAdvice("set %s", remedy.NetworkSetting)
+	slices.SortFunc(list.Items, func(a, b unstructured.Unstructured) int {
+		return cmp.Or(a.GetCreationTimestamp().Compare(b.GetCreationTimestamp().Time), strings.Compare(a.GetName(), b.GetName()))
+	})
+	for _, item := range list.Items {
+		names = append(names, item.GetName())
+	}
+	return names, nil
 }
 
 // OtherNetworks returns the other networks of the namespace in this cluster.
@@ -147,7 +172,7 @@ func (s *Store) OtherNetworks(ctx context.Context) (others []*v1alpha1.Validator
 // Name returns the name of the ValidatorNetwork.
 func (s *Store) Name() string { return s.name }
 
-// ErrNoNetwork is wrapped by Find if the namespace has no ValidatorNetwork.
+// ErrNoNetwork is wrapped by Find and Reconciled if the namespace has no ValidatorNetwork.
 var ErrNoNetwork = errors.New("there is no ValidatorNetwork")
 
 // ErrNotFound is wrapped by errors about a named ValidatorNetwork that does not exist.
