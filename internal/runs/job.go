@@ -98,11 +98,9 @@ func (j Jobs) Follow(ctx context.Context, run Run, options FollowOptions) (outco
 		if err != nil {
 			return retry.RetryableError(err)
 		}
-		for _, condition := range job.Status.Conditions {
-			if condition.Status == corev1.ConditionTrue && (condition.Type == batchv1.JobComplete || condition.Type == batchv1.JobFailed) {
-				outcome = Outcome{Succeeded: condition.Type == batchv1.JobComplete, Failure: failureWithoutCode(condition.Message), UID: string(job.UID)}
-				return nil
-			}
+		if ended, hasEnded := j.Outcome(ctx, job); hasEnded {
+			outcome = ended
+			return nil
 		}
 		if j.podSucceeded(ctx, run) {
 			outcome = Outcome{Succeeded: true, UID: string(job.UID)}
@@ -113,15 +111,28 @@ func (j Jobs) Follow(ctx context.Context, run Run, options FollowOptions) (outco
 		}
 		return retry.RetryableError(fmt.Errorf("%s has not ended", run))
 	})
-	switch {
-	case err != nil && ctx.Err() != nil && lastErr != nil:
+	if err != nil && ctx.Err() != nil && lastErr != nil {
 		return outcome, run.followTimeoutError(ctx, lastErr)
-	case err == nil && !outcome.Succeeded:
-		if failure, known := j.lastFailure(ctx, run); known {
+	}
+	return outcome, err
+}
+
+// Outcome returns how a Job has ended. It takes the cause of a failure from the Job's last pod, if that pod still exists.
+func (j Jobs) Outcome(ctx context.Context, job *batchv1.Job) (outcome Outcome, hasEnded bool) {
+	i := slices.IndexFunc(job.Status.Conditions, func(c batchv1.JobCondition) bool {
+		return c.Status == corev1.ConditionTrue && (c.Type == batchv1.JobComplete || c.Type == batchv1.JobFailed)
+	})
+	if i < 0 {
+		return outcome, false
+	}
+	condition := job.Status.Conditions[i]
+	outcome = Outcome{Succeeded: condition.Type == batchv1.JobComplete, Failure: failureWithoutCode(condition.Message), UID: string(job.UID)}
+	if !outcome.Succeeded {
+		if failure, known := j.lastFailure(ctx, Run{Kind: jobKind, Namespace: j.Namespace, Name: job.Name}); known {
 			outcome.Failure = failure
 		}
 	}
-	return outcome, err
+	return outcome, true
 }
 
 // podRejectedError returns the error for a Job whose pod the API server has rejected. It deletes the Job if the options ask for that.
@@ -185,7 +196,7 @@ func (j Jobs) lastFailure(ctx context.Context, run Run) (failure Failure, known 
 	lastPod := slices.MaxFunc(pods.Items, func(a, b corev1.Pod) int { return a.CreationTimestamp.Compare(b.CreationTimestamp.Time) })
 	for _, s := range lastPod.Status.ContainerStatuses {
 		if state := s.State.Terminated; state != nil && state.ExitCode != 0 {
-			return containerFailure(state.Reason, int(state.ExitCode), state.Message), true
+			return ContainerFailure(state.Reason, int(state.ExitCode), state.Message), true
 		}
 	}
 	return Failure{}, false

@@ -154,13 +154,13 @@ func parseFailure(message string) Failure {
 		return failureWithoutCode(message)
 	}
 	exitCode, _ := strconv.Atoi(match[2]) // cannot fail, because the pattern matches only digits
-	return containerFailure(match[1], exitCode, match[3])
+	return ContainerFailure(match[1], exitCode, match[3])
 }
 
-// containerFailure describes a container that has ended with an error. The Failure's Code is set only if a step has
+// ContainerFailure describes a container that has ended with an error. The Failure's Code is set only if a step has
 // chosen the exit code. Exit code 2 is ambiguous: it is fault.Config, but the Go runtime also uses it for a crash.
 // Without a termination message, it counts as a crash.
-func containerFailure(reason string, exitCode int, message string) Failure {
+func ContainerFailure(reason string, exitCode int, message string) Failure {
 	reported, isReport := termination.Decode(message)
 	if isReport && reported.ExitCode != fault.OK {
 		return reportedFailure(reported)

@@ -3,74 +3,143 @@ package doctor
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 
+	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 
 	"github.com/rollcall-dev/rollcall/internal/diag"
+	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/runs"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// checkReconciler warns if nothing repairs the network's drift, which is any difference between its desired and observed state. Either the
-// watcher (a Deployment) or the reconcile CronJob does that, and it is enough if one of them runs in any of the network's clusters.
+// A reconciler repairs a network's drift, which is any difference between its desired and observed state. It is the watcher (a Deployment)
+// or the reconcile CronJob.
+
+// reconcilerState says what a reconciler does for the examined network. A higher state decides over a lower one.
+type reconcilerState int
+
+const (
+	reconcilerAbsent reconcilerState = iota
+	reconcilerServesOther
+	reconcilerIdle
+	reconcilerWorks
+	reconcilerFails
+)
+
+// reconciler is the result of the examination of one reconciler.
+type reconciler struct {
+	state reconcilerState
+	cause string
+	fix   remedy.Advice
+}
+
+// checkReconciler fails for each reconciler of the network that fails. Otherwise it warns, unless one works in any of the network's clusters.
 func (e *examination) checkReconciler(ctx context.Context) {
 	const check = diag.DriftRepair
-	cause, fix := "neither the watcher nor the reconcile CronJob is installed for it", remedy.None
-	var listErr error
+	decisive := reconciler{state: reconcilerAbsent, cause: "neither the watcher nor the reconcile CronJob is installed for it"}
+	var readErr error
 	clusters := []string{""}
 	if e.network.Spec.Clusters != nil {
 		clusters = append(clusters, e.network.Spec.Clusters.Names...)
 	}
+	var reported []string // the user's own cluster is also listed by its name
 	for _, cluster := range clusters {
-		clients := e.session.Clients.ForCluster(cluster)
-		deployments, watcherErr := clients.Kube.AppsV1().Deployments(clients.Namespace).List(ctx, metav1.ListOptions{})
-		cronJobs, cronJobErr := clients.Kube.BatchV1().CronJobs(clients.Namespace).List(ctx, metav1.ListOptions{})
-		listErr = cmp.Or(listErr, watcherErr, cronJobErr)
-		for _, deployment := range deployments.Items {
-			switch {
-			case !e.runsStep(deployment.Spec.Template.Spec, "watch"):
-			case deployment.Status.ReadyReplicas > 0:
-				return
-			case ptr.Deref(deployment.Spec.Replicas, 1) == 0:
-				cause = "Deployment " + deployment.Name + " is scaled to 0"
-				fix = remedy.Kubectl("scale deployment %s --replicas=1", deployment.Name).InNamespace(clients.Namespace).InCluster(cluster).Advice()
-			default:
-				cause = "Deployment " + deployment.Name + " has no ready pod"
-				fix = remedy.Kubectl("describe deployment %s", deployment.Name).InNamespace(clients.Namespace).InCluster(cluster).Advice()
+		found, err := e.examineReconcilers(ctx, cluster)
+		readErr = cmp.Or(readErr, err)
+		for _, r := range found {
+			if r.state >= decisive.state {
+				decisive = r
 			}
-		}
-		for _, cronJob := range cronJobs.Items {
-			switch {
-			case !e.runsStep(cronJob.Spec.JobTemplate.Spec.Template.Spec, "reconcile"):
-			case !ptr.Deref(cronJob.Spec.Suspend, false):
-				return
-			default:
-				cause = "CronJob " + cronJob.Name + " is suspended, and no watcher is ready"
-				fix = remedy.Kubectl(`patch cronjob %s -p '{"spec":{"suspend":false}}'`, cronJob.Name).
-					InNamespace(clients.Namespace).InCluster(cluster).Advice()
+			if r.state == reconcilerFails && !slices.Contains(reported, r.cause) {
+				reported = append(reported, r.cause)
+				e.reportWithFix(check, diag.Failed, r.fix, "%s", r.cause)
 			}
 		}
 	}
-	if listErr != nil {
-		e.report(check, diag.Unknown, "cannot find the watcher or the reconcile CronJob: %v", listErr)
-		return
+	switch {
+	case decisive.state >= reconcilerWorks:
+	case readErr != nil:
+		e.report(check, diag.Unknown, "cannot check the watcher and the reconcile CronJob: %v", readErr)
+	default:
+		if decisive.fix.IsEmpty() {
+			decisive.fix = e.installDriftRepairAdvice(ctx)
+		}
+		e.reportWithFix(check, diag.Warning, decisive.fix,
+			"nothing reconciles network %s, so an edited count has no effect and no interrupted run is finished: %s", e.network.Name, decisive.cause)
 	}
-	if fix.IsEmpty() {
-		fix = e.installDriftRepairAdvice(ctx)
-	}
-	e.reportWithFix(check, diag.Warning, fix, "nothing reconciles network %s, so an edited count has no effect and no interrupted run is finished: %s",
-		e.network.Name, cause)
 }
 
-// runsStep reports whether a pod runs the given step (a command of Rollcall's image) for the examined network.
-func (e *examination) runsStep(pod corev1.PodSpec, step string) bool {
-	return slices.ContainsFunc(pod.Containers, func(c corev1.Container) bool {
-		return slices.Equal(c.Command, []string{step}) && !slices.ContainsFunc(c.Env, func(v corev1.EnvVar) bool {
-			return v.Name == "ROLLCALL_NETWORK" && v.Value != "" && v.Value != e.network.Name
-		})
-	})
+// examineReconcilers returns the reconcilers of one cluster that it can read, the CronJobs last.
+func (e *examination) examineReconcilers(ctx context.Context, cluster string) (found []reconciler, readErr error) {
+	site := reconcilerSite{e.session.Clients.ForCluster(cluster), cluster}
+	examine := func(object, step string, pod corev1.PodSpec, ownState func() (reconciler, error), fixIfOther remedy.Advice) {
+		i := slices.IndexFunc(pod.Containers, func(c corev1.Container) bool { return slices.Equal(c.Command, []string{step}) })
+		if i < 0 {
+			return
+		}
+		served, err := site.networkOf(ctx, pod.Containers[i])
+		r := reconciler{reconcilerServesOther, fmt.Sprintf("%s serves only network %s", object, served), fixIfOther}
+		if err == nil && served == e.network.Name {
+			r, err = ownState()
+		}
+		if readErr = cmp.Or(readErr, err); err == nil {
+			found = append(found, r)
+		}
+	}
+	deployments, watcherErr := site.Kube.AppsV1().Deployments(site.Namespace).List(ctx, metav1.ListOptions{})
+	for _, d := range deployments.Items {
+		examine("Deployment "+d.Name, "watch", d.Spec.Template.Spec, func() (reconciler, error) { return site.examineWatcher(ctx, &d) }, remedy.None)
+	}
+	cronJobs, cronJobErr := site.Kube.BatchV1().CronJobs(site.Namespace).List(ctx, metav1.ListOptions{})
+	for _, c := range slices.Backward(cronJobs.Items) { // the fix must name the CronJob "reconcile", which sorts before its copies
+		examine("CronJob "+c.Name, "reconcile", c.Spec.JobTemplate.Spec.Template.Spec,
+			func() (reconciler, error) { return site.examineCronJob(ctx, &c) }, site.copyAdvice(&c, e.network.Name))
+	}
+	return found, cmp.Or(watcherErr, cronJobErr, readErr)
+}
+
+// reconcilerSite is the network's namespace in one cluster.
+type reconcilerSite struct {
+	*kube.Clients
+	context string // empty for the user's own cluster
+}
+
+func (s reconcilerSite) kubectl(format string, args ...any) remedy.Command {
+	return remedy.Kubectl(format, args...).InNamespace(s.Namespace).InCluster(s.context)
+}
+
+// networkOf returns the name of the network that a reconciler's container serves.
+func (s reconcilerSite) networkOf(ctx context.Context, c corev1.Container) (string, error) {
+	variable, configured := operation.EnvVar(operation.ParamNetwork), ""
+	for _, from := range c.EnvFrom {
+		if from.ConfigMapRef == nil {
+			continue
+		}
+		if settings, err := s.Kube.CoreV1().ConfigMaps(s.Namespace).Get(ctx, from.ConfigMapRef.Name, metav1.GetOptions{}); err == nil { // it is optional
+			configured = cmp.Or(settings.Data[variable], configured)
+		}
+	}
+	if i := slices.IndexFunc(c.Env, func(v corev1.EnvVar) bool { return v.Name == variable }); i >= 0 {
+		configured = c.Env[i].Value
+	}
+	return network.Reconciled(ctx, s.Clients, configured)
+}
+
+// copyAdvice returns the command that copies a reconcile CronJob for another network. The copy has none of the original's labels and
+// annotations, by which Helm or a GitOps tool would claim it.
+func (s reconcilerSite) copyAdvice(original *batchv1.CronJob, networkName string) remedy.Advice {
+	const maxCronJobName = 52
+	patch := fmt.Sprintf(`{"metadata":{"$patch":"replace","name":%q,"namespace":%q,"labels":{"app.kubernetes.io/name":"rollcall"}},"spec":{"suspend":false,`+
+		`"jobTemplate":{"spec":{"template":{"spec":{"containers":[{"name":"reconcile","env":[{"name":%q,"value":%q}]}]}}}}}}`,
+		runs.ShortenName("reconcile-"+networkName, maxCronJobName), s.Namespace, operation.EnvVar(operation.ParamNetwork), networkName)
+	return remedy.New("give this network a copy of the CronJob, now and after each upgrade of Rollcall: %s",
+		s.kubectl("patch cronjob %s --dry-run=client -o yaml -p '%s'", original.Name, patch).PipedTo("kubectl apply -f -"))
 }
 
 // installDriftRepairAdvice tells the user how to add the watcher and the CronJob to this installation.

@@ -7,6 +7,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes/fake"
 
@@ -22,7 +23,8 @@ func TestANetworkThatNothingReconcilesIsAWarning(t *testing.T) {
 	watcher := func(replicas, ready int32) runtime.Object {
 		d := &appsv1.Deployment{}
 		d.Name, d.Spec.Replicas, d.Status.ReadyReplicas = "rollcall-watch", &replicas, ready
-		d.Spec.Template.Spec.Containers = []corev1.Container{{Command: []string{"watch"}}}
+		d.Spec.Template.Spec.Containers = []corev1.Container{{Command: []string{"watch"}, Env: []corev1.EnvVar{{Name: "ROLLCALL_NETWORK", Value: "demo"}}}}
+		d.Spec.Selector = &metav1.LabelSelector{MatchLabels: map[string]string{"rollcall.dev/component": "watch"}}
 		return d
 	}
 	cronJob := func(name, network string, suspended bool) runtime.Object {
@@ -38,9 +40,9 @@ func TestANetworkThatNothingReconcilesIsAWarning(t *testing.T) {
 		fix    string
 	}{
 		"a watcher":                      {watcher(1, 1), ""},
-		"a CronJob":                      {cronJob("reconcile", "", false), ""},
+		"a CronJob":                      {cronJob("reconcile", "demo", false), ""},
 		"neither":                        {cronJob("verify", "", true), "omit --without-reconcile"},
-		"the CronJob of another network": {cronJob("reconcile", "other", false), "add the components"},
+		"the CronJob of another network": {cronJob("reconcile", "other", false), "a copy of the CronJob"},
 		"a suspended CronJob":            {cronJob("reconcile", "demo", true), "patch cronjob reconcile"},
 		"a stopped watcher":              {watcher(0, 0), "--replicas=1"},
 		"a failing watcher":              {watcher(1, 0), "describe deployment rollcall-watch"},
