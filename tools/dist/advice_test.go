@@ -115,6 +115,18 @@ func adviceCases() []adviceCase {
 		{check: diag.DoubleSignHeight, provoke: deploying(nodeTemplate{arguments: "--consensus.double_sign_check_height=10,"}),
 			advises: "^set it to 0", byHand: deploying(nodeTemplate{arguments: "--consensus.double_sign_check_height=0,"})},
 
+		{check: diag.NodeDrains, advises: "patch pdb", provoke: func(s advisedSite) {
+			s.run("create", "pdb", "alice", "--selector=statefulset.kubernetes.io/pod-name=alice-node-0", "--max-unavailable=0")
+		}},
+		{check: diag.Scheduling, advises: "rbac --apply"},
+		{check: diag.SettingsCopies, advises: "rbac --apply", provoke: func(s advisedSite) {
+			s.run("create", "configmap", "keys.rollcall-working", "--from-literal=key="+string(s.keys["priv_validator_key.json"]))
+			s.run("label", "configmap", "keys.rollcall-working", "app.kubernetes.io/part-of=rollcall")
+		}},
+
+		{check: diag.StartScript, advises: "^remove that command", byHand: corrected, provoke: deploying(nodeTemplate{
+			pod: "initContainers: [{name: clean, image: none, command: [rm, -rf, /node/data], volumeMounts: [{name: data, mountPath: /node}]}], ",
+		})},
 		{check: diag.References, provoke: deploying(nodeTemplate{container: "envFrom: [{configMapRef: {name: gone}}], "}),
 			advises: "^restore it", byHand: running("create", "configmap", "gone")},
 		{check: diag.PodCreation, provoke: enforceLevel("restricted"), advises: "change the rule", byHand: enforceLevel("baseline")},
@@ -137,11 +149,13 @@ func checksWithoutCase() map[diag.Check]string {
 		"TestTheFixesRemoveTheHazardsAndKeepThePods follows its advice":  {diag.PodManagement, diag.PeerAddresses, diag.RPCServices},
 		"the simulator's user follows its advice in every history":       {diag.HaltCause, diag.Conditions, diag.Consensus},
 		"the scenario invalid-setting-without-checksum follows it":       {diag.ContainerRestarts, diag.NodeSettings},
-		"not followed yet: it needs an object of the whole cluster":      {diag.StorageClass, diag.Scheduling},
+		"the scenario deleted-claim follows it":                          {diag.ClaimDeletion},
+		"the scenario drain-with-edited-configmap follows it":            {diag.UntriedChange},
+		"not followed yet: it needs an object of the whole cluster":      {diag.StorageClass},
 		"not followed yet: it needs Argo, Flux, Argo CD or a controller": {diag.Argo, diag.WorkflowTemplates, diag.GitOpsSelfHeal, diag.GitOpsResults, diag.WorkloadOwner},
 		"not followed yet: it needs several clusters":                    {diag.MemberCluster, diag.MemberAddresses, diag.MovedKeys},
 		"not followed yet: it needs running nodes": {
-			diag.Network, diag.ValidatorCount, diag.Manifests, diag.Lock, diag.GenesisJob, diag.GenesisSettings, diag.NodeDrains, diag.OtherNodes, diag.DataDirectory,
+			diag.Network, diag.ValidatorCount, diag.Manifests, diag.Lock, diag.GenesisJob, diag.GenesisSettings, diag.PeerServices, diag.OtherNodes, diag.DataDirectory,
 			diag.PodReplacement, diag.UnguardedRestarts, diag.KeyMount, diag.ImageDigests, diag.DiskSpace, diag.ValidatorPods, diag.NodeRPC,
 			diag.Followers, diag.Witnesses, diag.DomainLoss,
 		},

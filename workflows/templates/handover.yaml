@@ -49,6 +49,10 @@ spec:
         value: "false"
         enum: ["false", "true"]
         description: "Confirm that the remote signer that had the key is stopped and cannot sign again."
+      - name: withoutFence
+        value: "false"
+        enum: ["false", "true"]
+        description: "Confirm a move to another network although Rollcall cannot keep the source's pod from loading the key again."
       - name: side
         value: ""
         enum: ["", in, out]
@@ -89,6 +93,7 @@ spec:
         parameters:
           - {name: names}
           - {name: oldIsStopped, default: "false"}
+          - {name: withoutFence, default: "false"}
           - {name: side, default: ""}
           - {name: floor, default: ""}
           - {name: to, default: ""}
@@ -173,6 +178,7 @@ spec:
             - {name: ROLLCALL_OPERATION, value: handover}
             - {name: ROLLCALL_NAMES, value: "{{inputs.parameters.names}}"}
             - {name: ROLLCALL_OLD_IS_STOPPED, value: "{{inputs.parameters.oldIsStopped}}"}
+            - {name: ROLLCALL_WITHOUT_FENCE, value: "{{inputs.parameters.withoutFence}}"}
             - {name: ROLLCALL_SIDE, value: "{{inputs.parameters.side}}"}
             - {name: ROLLCALL_FLOOR, value: "{{inputs.parameters.floor}}"}
             - {name: ROLLCALL_TO, value: "{{inputs.parameters.to}}"}
@@ -223,6 +229,7 @@ spec:
               parameters:
                 - {name: names, value: "{{workflow.parameters.names}}"}
                 - {name: oldIsStopped, value: "{{workflow.parameters.oldIsStopped}}"}
+                - {name: withoutFence, value: "{{workflow.parameters.withoutFence}}"}
                 - {name: side, value: "{{workflow.parameters.side}}"}
                 - {name: floor, value: "{{workflow.parameters.floor}}"}
                 - {name: to, value: "{{workflow.parameters.to}}"}

@@ -240,3 +240,28 @@ func TestACopyGoesWithItsSourceOrItsLastUser(t *testing.T) {
 	require.Equal(t, map[string]map[string]string{"node": good}, s.contents())
 	require.Empty(t, s.network.Status.ConfigMaps)
 }
+
+// That release made each copy a dependent of the StatefulSet, and also copied the mnemonic in ConfigMap start.
+func TestTheCopiesOfReleaseC3cdd378AreAdoptedOrDeleted(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	s.kubectl(`patch statefulset validator --type=json -p '[{"op":"add","path":"/spec/template/spec/containers/0/envFrom",` +
+		`"value":[{"configMapRef":{"name":"start"}},{"configMapRef":{"name":"node-settings"}}]}]'`)
+	for _, stored := range kubetest.ReadManifest(t, "testdata", "copies-c3cdd378.yaml") {
+		owners := stored.GetOwnerReferences()
+		for i := range owners {
+			owners[i].UID = s.StatefulSet(t, "validator").UID
+		}
+		stored.SetOwnerReferences(owners)
+		stored.SetNamespace(s.NS)
+		stored.SetResourceVersion("")
+		s.Create(t, stored)
+	}
+	require.Equal(t, []configmaps.Obsolete{{Name: "start.rollcall-working", Reason: "it holds a private key or a mnemonic", HasKey: true}}, s.reconcile())
+	edit, err := configmaps.NewKeeper(s.clients, s.network, s.states()).ReadEdit(t.Context(), "", "node-settings")
+	require.NoError(t, err)
+	require.True(t, edit.WasRestored(t.Context()))
+
+	s.kubectl("delete configmap node-settings")
+	s.kubectl("wait --for=delete configmap/node-settings.rollcall-working configmap/node-settings.rollcall-rejected")
+}

@@ -149,3 +149,24 @@ func TestThePrintedCommandOpensABudget(t *testing.T) {
 		})
 	}
 }
+
+func TestABudgetThatReleaseC3cdd378HasClosedGetsItsSettingBack(t *testing.T) {
+	t.Parallel()
+	for _, closesFirst := range []bool{false, true} {
+		s := newSharedSet(t, 4)
+		stored := kubetest.ReadManifest(t, "testdata", "closed-c3cdd378.yaml")[0]
+		stored.SetNamespace(s.NS)
+		stored.SetResourceVersion("")
+		stored.SetOwnerReferences(nil)
+		s.Create(t, stored)
+		if closesFirst {
+			since, err := s.Close(t.Context(), "a run is in progress")
+			require.NoError(t, err)
+			require.Equal(t, "2027-01-09T22:53:05Z", since.Format(time.RFC3339))
+			require.Nil(t, s.get(t, stored.GetName()).Spec.MaxUnavailable)
+		}
+		reconcile(t, s.Guard, tolerating(1))
+		require.Equal(t, 1, s.get(t, stored.GetName()).Spec.MaxUnavailable.IntValue())
+		require.Empty(t, s.get(t, stored.GetName()).Annotations)
+	}
+}

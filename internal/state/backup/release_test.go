@@ -63,3 +63,22 @@ func openStored(t *testing.T, file string) *v1alpha1.ValidatorNetwork {
 	require.NoError(t, err)
 	return n
 }
+
+// Release c3cdd378 wrote this backup of a devnet, with its genesis and the keys of its candidates.
+func TestABackupOfReleaseC3cdd378KeepsItsKeys(t *testing.T) {
+	t.Parallel()
+	const file = "testdata/backup-c3cdd378.yaml"
+	n := openStored(t, file)
+	raw, err := os.ReadFile(file)
+	require.NoError(t, err)
+	stored, err := Parse(raw, file)
+	require.NoError(t, err)
+	identity, err := os.ReadFile("testdata/backup-c3cdd378.identity")
+	require.NoError(t, err)
+	data, err := stored.Keys.decrypt(string(identity))
+	require.NoError(t, err)
+	var gaps Gaps
+	require.Equal(t, stored.Keys.Held, inspectKeys(n, stored.validatorsWithKeys(n), expectedKeys(n, roster.LayoutOf(n), nil), data, &gaps))
+	require.Empty(t, gaps)
+	require.Greater(t, stored.Keys.Count(ConsensusKey), len(n.Status.Roster))
+}

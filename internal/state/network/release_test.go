@@ -40,6 +40,7 @@ func TestUnfinishedOperationsOfEarlierReleasesOpenWhole(t *testing.T) {
 		"149a465-roll": v1alpha1.TransitionRestart, "149a465-resync": v1alpha1.TransitionResync, "149a465-upgrade": v1alpha1.TransitionUpgrade,
 		"475c4f2d-roll": v1alpha1.TransitionRestart,
 		"8bb9c874-roll": v1alpha1.TransitionRestart, "8bb9c874-resync": v1alpha1.TransitionResync, "8bb9c874-upgrade": v1alpha1.TransitionUpgrade,
+		"c3cdd378-roll": v1alpha1.TransitionRollback,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -60,7 +61,7 @@ func TestUnfinishedOperationsOfEarlierReleasesOpenWhole(t *testing.T) {
 
 func TestHeldLocksOfEarlierReleasesOpenWhole(t *testing.T) {
 	t.Parallel()
-	for _, release := range []string{"475c4f2d", "8bb9c874"} {
+	for _, release := range []string{"475c4f2d", "8bb9c874", "c3cdd378"} {
 		l := &v1alpha1.DeploymentLock{}
 		openWhole(t, "stored-"+release+"-lock.yaml", l)
 		require.NotNil(t, l.Spec.Holder)

@@ -51,14 +51,8 @@ func TestAVolumeOfRelease149a465(t *testing.T) {
 func TestAVolumeAndASecretOfRelease8bb9c874(t *testing.T) {
 	t.Parallel()
 	const stored = "testdata/volume-8bb9c874"
-	c := site(t)
+	c := siteWithSecret(t, "testdata/secret-8bb9c874.yaml")
 	require.NoError(t, os.CopyFS(c.Home, os.DirFS(stored)))
-	var secret corev1.Secret
-	require.NoError(t, yaml.UnmarshalStrict(read(t, "testdata/secret-8bb9c874.yaml"), &secret))
-	for entry, content := range secret.Data {
-		write(t, filepath.Join(c.SecretsDir, entry), string(content))
-	}
-	write(t, filepath.Join(c.GenesisDir, "persistent_peers"), secret.Annotations["rollcall.dev/node-id"]+"@validator-0.invalid:26656")
 	_, err := run(t, c)
 	require.ErrorContains(t, err, "belongs to another network")
 	require.ErrorContains(t, err, "keep this volume, and restore its genesis")
@@ -73,4 +67,30 @@ func TestAVolumeAndASecretOfRelease8bb9c874(t *testing.T) {
 	for _, file := range []func(string) string{identityFile, signingStateFile} {
 		require.Equal(t, read(t, file(stored)), read(t, file(c.Home)))
 	}
+}
+
+// Release c3cdd378 wrote this Secret in a devnet. Its rollcall-node then prepared this volume for a fake binary.
+func TestAVolumeAndASecretOfReleaseC3cdd378(t *testing.T) {
+	t.Parallel()
+	const stored = "testdata/volume-c3cdd378"
+	c := siteWithSecret(t, "testdata/secret-c3cdd378.yaml")
+	require.NoError(t, os.CopyFS(c.Home, os.DirFS(stored)))
+	_, err := run(t, c)
+	require.NoError(t, err)
+	require.FileExists(t, c.Home+"/saw-config.toml", "the chain binary has started")
+	for _, file := range []func(string) string{identityFile, signingStateFile} {
+		require.Equal(t, read(t, file(stored)), read(t, file(c.Home)))
+	}
+}
+
+func siteWithSecret(t *testing.T, file string) Config {
+	t.Helper()
+	c := site(t)
+	var secret corev1.Secret
+	require.NoError(t, yaml.UnmarshalStrict(read(t, file), &secret))
+	for entry, content := range secret.Data {
+		write(t, filepath.Join(c.SecretsDir, entry), string(content))
+	}
+	write(t, filepath.Join(c.GenesisDir, "persistent_peers"), secret.Annotations["rollcall.dev/node-id"]+"@validator-0.invalid:26656")
+	return c
 }

@@ -107,7 +107,7 @@ func (e *examination) checkBudgets(ctx context.Context, cluster string) {
 	}
 	switch {
 	case len(missing) > 0:
-		e.reportWithFix(diag.NodeDrains, diag.Warning, e.kubectlCommand("logs deployment/rollcall-watch"),
+		e.reportWithFix(diag.NodeDrains, diag.Warning, remedy.Text("if that lasts, see the check \"drift repair\""),
 			"reconcile has not created PodDisruptionBudget %s%s yet, so a drain can halt the chain", fault.JoinNames(missing), suffix)
 	case len(gaps) == 0 && len(coverage.Guarded) > 0:
 		e.report(diag.NodeDrains, diag.OK, "PodDisruptionBudget %s%s is guarded", fault.JoinNames(coverage.Guarded), suffix)

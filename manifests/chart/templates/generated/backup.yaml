@@ -138,6 +138,7 @@ metadata:
     workflows.argoproj.io/description: |
       Writes the ValidatorNetwork, its history and the lock's history as one document, to a ConfigMap or
       to a file on a PersistentVolume. Keys are included only if *recipients* is set, and are encrypted.
+      A backup that would omit keys that Rollcall has generated needs *withoutKeys*.
     workflows.argoproj.io/title: Back up the network's state
   labels:
     app.kubernetes.io/name: rollcall
@@ -161,6 +162,12 @@ spec:
     - description: Comma-separated age public keys; if set, the validators' keys are included and encrypted to them.
       name: recipients
       value: ""
+    - description: Confirm a backup without the keys that Rollcall has generated.
+      enum:
+      - "false"
+      - "true"
+      name: withoutKeys
+      value: "false"
     - description: Name of the ValidatorNetwork; optional if the namespace has exactly one.
       name: network
       value: ""
@@ -198,6 +205,8 @@ spec:
         name: claim
       - default: ""
         name: recipients
+      - default: "false"
+        name: withoutKeys
       - default: ""
         name: network
     metadata:
@@ -252,6 +261,8 @@ spec:
         value: '{{"{{"}}inputs.parameters.to}}'
       - name: ROLLCALL_BACKUP_RECIPIENTS
         value: '{{"{{"}}inputs.parameters.recipients}}'
+      - name: ROLLCALL_BACKUP_WITHOUT_KEYS
+        value: '{{"{{"}}inputs.parameters.withoutKeys}}'
       - name: ROLLCALL_RUN_KIND
         value: Workflow
       - name: ROLLCALL_RUN_NAME
@@ -348,6 +359,8 @@ spec:
         name: claim
       - default: ""
         name: recipients
+      - default: "false"
+        name: withoutKeys
       - default: ""
         name: network
     metadata:
@@ -402,6 +415,8 @@ spec:
         value: '{{"{{"}}inputs.parameters.to}}'
       - name: ROLLCALL_BACKUP_RECIPIENTS
         value: '{{"{{"}}inputs.parameters.recipients}}'
+      - name: ROLLCALL_BACKUP_WITHOUT_KEYS
+        value: '{{"{{"}}inputs.parameters.withoutKeys}}'
       - name: ROLLCALL_RUN_KIND
         value: Workflow
       - name: ROLLCALL_RUN_NAME
@@ -484,6 +499,8 @@ spec:
         name: claim
       - default: ""
         name: recipients
+      - default: "false"
+        name: withoutKeys
       - default: ""
         name: network
     name: backup-state
@@ -496,6 +513,8 @@ spec:
             value: '{{"{{"}}inputs.parameters.claim}}'
           - name: recipients
             value: '{{"{{"}}inputs.parameters.recipients}}'
+          - name: withoutKeys
+            value: '{{"{{"}}inputs.parameters.withoutKeys}}'
           - name: network
             value: '{{"{{"}}inputs.parameters.network}}'
         name: run
@@ -509,6 +528,8 @@ spec:
             value: '{{"{{"}}inputs.parameters.claim}}'
           - name: recipients
             value: '{{"{{"}}inputs.parameters.recipients}}'
+          - name: withoutKeys
+            value: '{{"{{"}}inputs.parameters.withoutKeys}}'
           - name: network
             value: '{{"{{"}}inputs.parameters.network}}'
         name: run-with-claim

@@ -5498,6 +5498,12 @@ spec:
       - "true"
       name: oldIsStopped
       value: "false"
+    - description: Confirm a move to another network although Rollcall cannot keep the source's pod from loading the key again.
+      enum:
+      - "false"
+      - "true"
+      name: withoutFence
+      value: "false"
     - description: 'Direction of a move between two ValidatorNetworks: in for the destination, out for the source.'
       enum:
       - ""
@@ -5587,6 +5593,8 @@ spec:
       - name: names
       - default: "false"
         name: oldIsStopped
+      - default: "false"
+        name: withoutFence
       - default: ""
         name: side
       - default: ""
@@ -5659,6 +5667,8 @@ spec:
         value: '{{"{{"}}inputs.parameters.names}}'
       - name: ROLLCALL_OLD_IS_STOPPED
         value: '{{"{{"}}inputs.parameters.oldIsStopped}}'
+      - name: ROLLCALL_WITHOUT_FENCE
+        value: '{{"{{"}}inputs.parameters.withoutFence}}'
       - name: ROLLCALL_SIDE
         value: '{{"{{"}}inputs.parameters.side}}'
       - name: ROLLCALL_FLOOR
@@ -5756,6 +5766,8 @@ spec:
             value: '{{"{{"}}workflow.parameters.names}}'
           - name: oldIsStopped
             value: '{{"{{"}}workflow.parameters.oldIsStopped}}'
+          - name: withoutFence
+            value: '{{"{{"}}workflow.parameters.withoutFence}}'
           - name: side
             value: '{{"{{"}}workflow.parameters.side}}'
           - name: floor
