@@ -289,7 +289,7 @@ func infrastructureScenarios() []scenario.Group {
 			row("two-drains-together", gate, "nodes drain transcripts", nodesDrainTogether)),
 		on(fourNodes, scriptedChart(scriptedOptions{name: "untried"}),
 			row("drain-with-edited-configmap", gate, "nodes drain mistakes", drainWaitsForAnEdit),
-			row("deleted-claim", gate, "nodes drain roll mistakes", deletedClaimKeepsItsPod),
+			row("claim-deleted-in-use", gate, "nodes drain roll mistakes", deletedClaimKeepsItsPod),
 			row("cordon-after-adoption", gate, "nodes roll adopt", cordonAfterAdoption)),
 		on(fourNodes, page("helm-and-sentries.md", "adopted"), row("ordinary-commands", gate, "nodes drain adopt", ordinaryCommands)),
 		on(fourNodes, onWorkers("frozen"),
