@@ -102,6 +102,7 @@ remedies has the commands that the conditions and the diagnosis advise.`,
 						return err
 					}
 				}
+				session.Network = n
 				view := statusView{Network: n, caller: callerFromFlags(cmd), wide: output.format == formatWide || isVerbose(cmd)}
 				if networkLock, err := session.NewReadOnlyLock(n); err == nil {
 					if info, err := networkLock.Inspect(ctx); err == nil {
@@ -115,8 +116,8 @@ remedies has the commands that the conditions and the diagnosis advise.`,
 						WithAdvice("if that lasts, find the cause with: %s", remedy.Doctor())
 				}
 				if view.census != nil {
-					view.StaleSettings = session.RestartChecker(view.census.NodeStates).StaleSettings(ctx)
-					view.BlockedDrains = view.readBlockedDrains(ctx, session.RestartChecker(view.census.NodeStates))
+					checker := session.RestartChecker(view.census.NodeStates)
+					view.StaleSettings, view.BlockedDrains = checker.StaleSettings(ctx), view.readBlockedDrains(ctx, checker)
 				}
 				view.Failures = view.readFailures(ctx, explainer)
 				if view.census == nil { // the dashboard needs fewer permissions than a census, and only one reachable chain node
