@@ -5,6 +5,8 @@ import (
 	"errors"
 	"slices"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/census/mesh"
@@ -107,12 +109,25 @@ func knownMesh(observed *census.Census, stopped roster.Ordinals) mesh.Mesh {
 }
 
 // isUnidentified reports whether a node runs, but has not reported its ID and peers. It is false for a node that neither
-// signs nor responds. Such a node counts as down, so that it can be restarted.
+// signs, responds nor is the peer of another node. Such a node counts as down, so that it can be restarted.
 func isUnidentified(observed *census.Census, validator census.Validator, stopped roster.Ordinals) bool {
 	_, reported := observed.Mesh[validator.Ordinal]
 	signs := !restartCostsNoPower(observed, validator) && !validator.HasMovedKey() && observed.OutageWouldCostSignatures(validator)
 	return !reported && observed.MightHavePod(validator) &&
-		(signs || stopped.Has(validator.Ordinal) && validator.Node != nil)
+		(signs || stopped.Has(validator.Ordinal) && (validator.Node != nil || isPeerOfAnyNode(observed.Mesh, validator.Pod)))
+}
+
+// isPeerOfAnyNode reports whether a node lists a connection to the address of a ready pod.
+func isPeerOfAnyNode(connections mesh.Mesh, pod *corev1.Pod) bool {
+	if !workload.IsReady(pod) || pod.Status.PodIP == "" {
+		return false
+	}
+	for _, node := range connections {
+		if slices.ContainsFunc(node.Peers, func(peer chain.Peer) bool { return peer.IP == pod.Status.PodIP }) {
+			return true
+		}
+	}
+	return false
 }
 
 // connectedWithout returns the strongest connected group once some nodes are stopped.

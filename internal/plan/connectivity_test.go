@@ -112,6 +112,23 @@ func TestASilentNodeMayRelayForAnUnreportedPeer(t *testing.T) {
 	require.NoError(t, refuse("1 2 3", "0 2 3", "0 1 3", "-"), "other nodes reach that peer")
 }
 
+func TestAHubWithoutVotesIsNotDownAfterOneFailedQuery(t *testing.T) {
+	t.Parallel()
+	const hubIP = "10.0.0.7"
+	restart := func(connectedTo string, ready corev1.ConditionStatus) error {
+		_, c := connected("-", "0", "0", "0")
+		c.Get(0).SetEntry, c.ConsensusSet.Members, c.Power = nil, c.ConsensusSet.Members[1:], quorum.Power{Total: 300, Live: 300}
+		c.Get(0).Pod = &corev1.Pod{Status: corev1.PodStatus{PodIP: hubIP, Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: ready}}}}
+		for _, node := range c.Mesh {
+			node.Peers[0].IP = connectedTo
+		}
+		return CheckNonSigningRestart(c, *c.Get(0))
+	}
+	require.ErrorContains(t, restart(hubIP, corev1.ConditionTrue), "the peers of validator-0 are unknown")
+	require.NoError(t, restart("10.0.0.8", corev1.ConditionTrue), "another node is the hub")
+	require.NoError(t, restart(hubIP, corev1.ConditionFalse), "the node has failed")
+}
+
 func TestASilentValidatorMakesNoHub(t *testing.T) {
 	t.Parallel()
 	_, c := connected("1 2 3 4", "0 2 3 4", "0 1 3 4", "0 1 2 4", "-")

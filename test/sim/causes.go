@@ -81,6 +81,9 @@ func (w *world) reviewCauses() {
 		if w.haltedWithOtherKey(v) {
 			v.recordWhile(editedSecret, w.haltedWithOtherKey)
 		}
+		if w.isHeldByDeletedClaim(v) {
+			v.recordWhile(damagedData, w.isHeldByDeletedClaim)
+		}
 		if w.withdrewNewKey(v) {
 			v.recordWhile(editedSecret, w.awaitsKey)
 		}

@@ -129,6 +129,11 @@ func (v *validator) endangersData() bool {
 	return !v.claimDeletedAt.IsZero() && !v.keepsVolume && time.Since(v.claimDeletedAt) > visibleInAPI
 }
 
+// isHeldByDeletedClaim reports whether a node has stopped by itself, as for an upgrade, and would lose its data with its pod.
+func (w *world) isHeldByDeletedClaim(v *validator) bool {
+	return v.endangersData() && (!v.container.running() || v.container.node.Failure != "")
+}
+
 // checkEvictionInPlace checks that the drain guard waits for a deleted claim and for broken flags.
 func (w *world) checkEvictionInPlace(v *validator) {
 	const noticed = 2 * time.Second // an event, a reconciliation and a write

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/test/sim/cluster"
 )
 
 // This file models the peer topology. A node whose consensus has failed stays connected and serves the
@@ -85,7 +86,11 @@ func (a *Adapter) Links(ctx context.Context, e chain.Endpoint) (chain.PeerConnec
 	r, err := a.query(ctx, e, Query{Method: MethodPeers})
 	links := chain.PeerConnections{ID: cmp.Or(r.Host, strings.TrimPrefix(string(e), "http://")), Head: r.Node.Head()}
 	for _, host := range r.Peers {
-		links.Peers = append(links.Peers, chain.Peer{ID: cmp.Or(host, "outside")})
+		peer := chain.Peer{ID: cmp.Or(host, "outside")}
+		if pod, _, _ := strings.Cut(host, "."); pod != "" {
+			peer.IP = cluster.PodIP(pod)
+		}
+		links.Peers = append(links.Peers, peer)
 	}
 	return links, err
 }

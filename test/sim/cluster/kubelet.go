@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"fmt"
+	"hash/crc32"
 	"maps"
 	"slices"
 	"time"
@@ -13,8 +14,11 @@ import (
 	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
 )
 
-// podIP is the address of every pod. Nothing connects to it.
-const podIP = "192.0.2.1"
+// PodIP returns the address of the pods with a name. Nothing connects to it.
+func PodIP(name string) string {
+	sum := crc32.ChecksumIEEE([]byte(name))
+	return fmt.Sprintf("2001:db8::%x:%x", sum>>16, sum&0xffff)
+}
 
 const (
 	stopDelay    = 400 * time.Millisecond // from a deletion to the end of the process
@@ -153,7 +157,7 @@ func (k *kubelet) podStatus(w *podWorker) corev1.PodStatus {
 	if w.readyChanged.IsZero() || w.wasReady != w.status.Ready {
 		w.wasReady, w.readyChanged = w.status.Ready, now()
 	}
-	s := corev1.PodStatus{Phase: corev1.PodPending, PodIP: podIP, ContainerStatuses: []corev1.ContainerStatus{w.status}, Conditions: []corev1.PodCondition{
+	s := corev1.PodStatus{Phase: corev1.PodPending, PodIP: PodIP(w.name), ContainerStatuses: []corev1.ContainerStatus{w.status}, Conditions: []corev1.PodCondition{
 		{Type: corev1.PodScheduled, Status: corev1.ConditionTrue}, {Type: corev1.PodReady, Status: corev1.ConditionFalse, LastTransitionTime: w.readyChanged},
 	}}
 	s.EphemeralContainerStatuses = slices.Clone(w.ephemeral)

@@ -57,13 +57,12 @@ const haltGracePeriod = 5 * time.Second
 type actionWaiter struct {
 	*upgradeRun
 	next                nextAction
-	lastSignatureCheck  nextAction     // the value of next after the last poll that could count signatures
-	keepPodReasons      map[int]string // why a halted node keeps its pod, by ordinal
-	getsNoBlocks        bool           // the chain seems halted, or none of the network's nodes follows it
-	outcomeConfirmed    bool           // the chain has applied or skipped the upgrade
-	firstHaltSeenAt     time.Time      // when a halted node was first seen
-	lateNodesWaitStart  time.Time      // when the run began to wait only for nodes that are behind or failing
-	lateNodesWaitHeight int64          // the chain's height at lateNodesWaitStart
+	lastSignatureCheck  nextAction // the value of next after the last poll that could count signatures
+	getsNoBlocks        bool       // the chain seems halted, or none of the network's nodes follows it
+	outcomeConfirmed    bool       // the chain has applied or skipped the upgrade
+	firstHaltSeenAt     time.Time  // when a halted node was first seen
+	lateNodesWaitStart  time.Time  // when the run began to wait only for nodes that are behind or failing
+	lateNodesWaitHeight int64      // the chain's height at lateNodesWaitStart
 
 	unbondedNodes roster.Ordinals  // nodes outside the consensus set; their slow start does not extend the deadline
 	podActions    *gate.PodActions // the changes to make after the current poll
@@ -75,7 +74,8 @@ type actionWaiter struct {
 
 // awaitNextAction polls until pods must be replaced, or the upgrade has ended.
 func (run *upgradeRun) awaitNextAction(ctx context.Context) (nextAction, error) {
-	wait := &actionWaiter{upgradeRun: run, keepPodReasons: map[int]string{}, keylessPods: map[types.UID]bool{}}
+	run.keptPods = map[int]error{}
+	wait := &actionWaiter{upgradeRun: run, keylessPods: map[types.UID]bool{}}
 	waitingFor := "upgraded validators to sign"
 	limit := step.WaitLimit{Blocks: int64(3 * run.verifier.RequiredBlocks), MinDuration: max(0, time.Until(run.deadline))}
 	if !run.started {
@@ -186,7 +186,7 @@ func (w *actionWaiter) pollBeforeStart(ctx context.Context, observed *Observatio
 	case applied && observed.FromExternalNode &&
 		len(w.next.haltedNodes)+len(w.next.nodesAboveHeight) == 0 && !guardswitch.DisabledByTest("upgrade-own-evidence"):
 		w.nodesBehindAppliedUpgrade = laggingNodes
-		return step.Waiting(fault.JoinClauses(w.describeLaggingNodes(observed, laggingNodes)) + "; the chain has applied the upgrade"), nil
+		return step.Waiting(fault.JoinClauses(w.describeLaggingNodes(ctx, observed, laggingNodes)) + "; the chain has applied the upgrade"), nil
 	case applied:
 		return step.Done(), nil
 	case len(w.next.haltedNodes)+len(w.next.prematureNodes) == 0:
@@ -197,7 +197,7 @@ func (w *actionWaiter) pollBeforeStart(ctx context.Context, observed *Observatio
 	laggingNodes = slices.DeleteFunc(laggingNodes, func(o int) bool { return roster.IsFollower(o) && observed.Nodes[o].Height != w.record.Height-1 })
 	w.firstHaltSeenAt = cmp.Or(w.firstHaltSeenAt, time.Now())
 	if len(laggingNodes) > 0 && time.Since(w.firstHaltSeenAt) <= haltGracePeriod {
-		return step.Waiting(fault.JoinClauses(w.describeLaggingNodes(observed, laggingNodes))), nil
+		return step.Waiting(fault.JoinClauses(w.describeLaggingNodes(ctx, observed, laggingNodes))), nil
 	}
 	err = observed.CheckEnoughPowerHalted(ctx, w.upgrade())
 	return step.Done(), err
@@ -334,10 +334,9 @@ func (w *actionWaiter) classifyNodes(ctx context.Context, observed *Observation)
 	return laggingNodes
 }
 
-// mustKeepPod reports whether the safety checks forbid replacing a halted node's pod. It stores the reason in
-// keepPodReasons.
+// mustKeepPod reports whether the safety checks forbid replacing a halted node's pod. It stores the refusal in keptPods.
 func (w *actionWaiter) mustKeepPod(ctx context.Context, observed *Observation, ordinal int) bool {
-	delete(w.keepPodReasons, ordinal)
+	delete(w.keptPods, ordinal)
 	err := checkStartAllowed(ctx, w.session, ordinal)
 	if last := w.lastRefusals[ordinal]; time.Since(last.at) < obstacleCheckInterval && !fault.HasCode(last.cause, fault.Transient) {
 		err = last.cause
@@ -346,9 +345,9 @@ func (w *actionWaiter) mustKeepPod(ctx context.Context, observed *Observation, o
 		err = checkHaltedPodReplaceable(ctx, w.session, observed.NodeStates, ordinal, w.record.Image)
 	}
 	if err != nil {
-		w.keepPodReasons[ordinal] = "to pass the restart checks: " + step.QuoteError(ctx, err)
+		w.keptPods[ordinal] = err
 	}
-	return w.keepPodReasons[ordinal] != ""
+	return err != nil
 }
 
 // needsPreviousBinary reports whether a node has failed because it got the new binary below the height, and its pod can
@@ -394,13 +393,15 @@ func (w *actionWaiter) lacksRestoredKey(ctx context.Context, observed *Observati
 }
 
 // describeLaggingNodes returns one phrase for each node, such as "validator-2 to stop at height 100".
-func (w *actionWaiter) describeLaggingNodes(observed *Observation, laggingNodes roster.Ordinals) (phrases []string) {
+func (w *actionWaiter) describeLaggingNodes(ctx context.Context, observed *Observation, laggingNodes roster.Ordinals) (phrases []string) {
 	for _, o := range laggingNodes {
 		phrase := fmt.Sprintf("to stop at height %d", w.record.Height)
 		if _, responds := observed.Nodes[o]; !responds {
 			phrase += " (its node does not respond)"
 		}
-		phrase = cmp.Or(w.keepPodReasons[o], phrase)
+		if refusal := w.keptPods[o]; refusal != nil {
+			phrase = "to pass the restart checks: " + step.QuoteError(ctx, refusal)
+		}
 		if state := observed.NodeStates.ByOrdinal[o]; state.ClusterErr != nil {
 			phrase = "to be upgraded, but " + state.NoPodReason
 		}
@@ -412,7 +413,7 @@ func (w *actionWaiter) describeLaggingNodes(observed *Observation, laggingNodes 
 // outcomeWithoutHaltedNodes returns the outcome of a poll in which no halted node has a pod to replace.
 func (w *actionWaiter) outcomeWithoutHaltedNodes(ctx context.Context, observed *Observation, laggingNodes roster.Ordinals) step.PollResult {
 	if len(roster.WithoutFollowers(laggingNodes)) > 0 {
-		return step.Waiting(fault.JoinClauses(w.describeLaggingNodes(observed, laggingNodes)))
+		return step.Waiting(fault.JoinClauses(w.describeLaggingNodes(ctx, observed, laggingNodes)))
 	}
 	for _, o := range roster.WithoutFollowers(w.targetNodes) {
 		if state := observed.NodeStates.ByOrdinal[o]; state.Pod != nil && !state.MightRunCosmovisor() && observed.hasHaltedFor(ctx, o, w.upgrade()) {

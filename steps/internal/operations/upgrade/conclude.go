@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
@@ -164,6 +165,8 @@ func (run *upgradeRun) handleFailure(ctx context.Context, cause error) error {
 		nextStep = remedy.New("suspend that tool, or %s; then run: %s", hazard.SelfHealAdvice, remedy.Upgrade())
 	case run.failedDoubleSignCheck:
 		nextStep = remedy.New("set double_sign_check_height to 0 in the nodes' settings, then run: %s", remedy.Upgrade())
+	case run.haltCause.Reason == census.CauseMissedUpgrade && len(run.keptPods) > 0:
+		nextStep = cmp.Or(run.missingKeyAdvice(ctx, run.targetNodes), run.keptPodAdvice())
 	case run.haltCause.Reason == census.CausePeersFailed:
 		nextStep = run.haltCause.FullAdvice()
 	case run.hasHaltedAfterUpgrade():
@@ -179,6 +182,18 @@ func (run *upgradeRun) handleFailure(ctx context.Context, cause error) error {
 	return step.NeedsUser(run.stallableNodes(run.targetNodes),
 		fault.New(fault.TimedOut, "after upgrade %q at height %d", run.record.Name, run.record.Height).
 			Wrap(cause).WithAdvice("%s", nextStep))
+}
+
+// keptPodAdvice returns the first refusal that keeps a node on the previous binary. On a halted chain, the upgrade
+// restarts that node, and not a roll.
+func (run *upgradeRun) keptPodAdvice() remedy.Advice {
+	refusal := run.keptPods[slices.Min(slices.Collect(maps.Keys(run.keptPods)))]
+	return fault.Message(refusal).MapCommands(func(command remedy.Command) remedy.Advice {
+		if command.HasSameTypeAndName(remedy.Roll()) {
+			return remedy.Upgrade().Advice()
+		}
+		return command.Advice()
+	})
 }
 
 // hasHaltedAfterUpgrade reports whether the chain has halted well above the upgrade's height. Repeating the upgrade

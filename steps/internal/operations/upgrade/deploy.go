@@ -118,6 +118,7 @@ type upgradeRun struct {
 	deadline          time.Time                  // when the wait for the replaced pods times out
 	replacementCounts map[int]int                // how often each node's pod was replaced, by ordinal
 	lastRefusals      map[int]replacementRefusal // by ordinal
+	keptPods          map[int]error              // why a halted node keeps its pod, by ordinal
 	// syncedNodes are the ready nodes that follow a running chain above the upgrade's height.
 	syncedNodes               roster.Ordinals
 	haltedNodes               roster.Ordinals // nodes that this run has seen halt

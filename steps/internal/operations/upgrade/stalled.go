@@ -26,7 +26,7 @@ func failedUpgrade(vnet *v1alpha1.ValidatorNetwork) *v1alpha1.Operation {
 	if op == nil || op.Type != operation.Upgrade {
 		return nil
 	}
-	if op.Phase != v1alpha1.OperationFailed || len(network.NodesInTransition(vnet)) > 0 {
+	if op.Phase != v1alpha1.OperationFailed || len(nodesBeingUpgraded(vnet)) > 0 {
 		return nil
 	}
 	return op

@@ -94,10 +94,10 @@ func (w *actionWaiter) countSignatures(
 	ctx context.Context, snapshot *census.Census, observed *Observation, nodesToVerify, laggingNodes roster.Ordinals,
 ) (done bool, waiting string) {
 	w.next.unverifiedNodes, w.next.unmetRequirements = laggingNodes,
-		w.describeLaggingNodes(observed, slices.DeleteFunc(slices.Clone(laggingNodes), func(ordinal int) bool {
+		w.describeLaggingNodes(ctx, observed, slices.DeleteFunc(slices.Clone(laggingNodes), func(ordinal int) bool {
 			return w.onlyLateNodesRemain || !w.isRequired(ordinal)
 		}))
-	waitingFor, mayBeStarting := w.describeLaggingNodes(observed, laggingNodes), false
+	waitingFor, mayBeStarting := w.describeLaggingNodes(ctx, observed, laggingNodes), false
 	w.verifier.ObserveSignatures(ctx, snapshot, nodesToVerify, w.runner.PendingTransition)
 	for _, ordinal := range nodesToVerify {
 		validator := snapshot.Get(ordinal)
@@ -165,7 +165,7 @@ func (w *actionWaiter) missesBlocksUntilAnotherRun(snapshot *census.Census, ordi
 	switch {
 	case pendingWork.Stalled != "" || validator == nil || validator.SetEntry == nil:
 	case pendingWork.ToCluster != "": // only the unfinished move to another cluster can approve the key in the Secret
-		return w.keepPodReasons[ordinal] != ""
+		return w.keptPods[ordinal] != nil
 	case pendingWork.Kind == v1alpha1.TransitionRotate:
 		runsNewKey := validator.Node != nil && validator.Node.Address == pendingWork.ToKey
 		return !pendingWork.RemoteSigner && runsNewKey && validator.Identity.Address != pendingWork.ToKey
