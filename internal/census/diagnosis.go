@@ -73,6 +73,9 @@ func (d *Diagnosis) AffectsOthersThan(names []string) bool {
 	return slices.ContainsFunc(d.affected.names, func(name string) bool { return !slices.Contains(names, name) })
 }
 
+// AffectedNames returns the validators that the cause affects.
+func (d *Diagnosis) AffectedNames() []string { return d.affected.names }
+
 // Group is a set of validators whose nodes report the same state.
 type Group struct {
 	HaltState

@@ -164,7 +164,7 @@ func ResetAttempts(n *v1alpha1.ValidatorNetwork) { n.Status.Attempts = nil }
 
 // PruneAttempts drops the entries of the operations that are no longer needed. stalledAdvice describes a repair that
 // keeps failing, and becomes the message of the Stalled condition. If it is empty, a Stalled condition that was set for
-// such a repair is cleared. It reports whether the status has changed.
+// such a repair is cleared, unless a needed repair was refused last time. It reports whether the status has changed.
 func PruneAttempts(n *v1alpha1.ValidatorNetwork, neededOperations []string, stalledAdvice remedy.Advice) bool {
 	last, countBefore := n.Status.LastOperation, len(n.Status.Attempts)
 	n.Status.Attempts = slices.DeleteFunc(n.Status.Attempts, func(a v1alpha1.Attempt) bool {
@@ -173,7 +173,12 @@ func PruneAttempts(n *v1alpha1.ValidatorNetwork, neededOperations []string, stal
 		failedLast := last != nil && last.Type == a.Operation && last.Phase == v1alpha1.OperationFailed
 		return !failedLast && !slices.Contains(neededOperations, a.Operation)
 	})
-	return SetRepairStalled(n, stalledAdvice) || len(n.Status.Attempts) != countBefore
+	// Other inputs need not end a refusal. Only the next run shows that, and it clears Stalled when it takes the lock.
+	staysRefused := stalledAdvice.IsEmpty() && slices.ContainsFunc(neededOperations, func(operation string) bool {
+		i := slices.IndexFunc(n.Status.Attempts, func(a v1alpha1.Attempt) bool { return a.Operation == operation && a.Count > 0 })
+		return i >= 0 && n.Status.Attempts[i].Reason == fault.Refused.String()
+	})
+	return !staysRefused && SetRepairStalled(n, stalledAdvice) || len(n.Status.Attempts) != countBefore
 }
 
 // SetRepairStalled sets the Stalled condition for a repair, or clears it if advice is empty. It keeps a condition with

@@ -36,7 +36,7 @@ type Finishers map[v1alpha1.TransitionKind]func(*step.Session, *restart.Runner) 
 func (f Finishers) Finish(ctx context.Context, session *step.Session, timeouts readiness.Timeouts) (revertErr, err error) {
 	rule := ruleOf(session.Common.Operation)
 	pending := slices.DeleteFunc(network.NodesInTransition(session.Network), func(ordinal int) bool {
-		return rule.takesOver(situationOf(session, nil, ordinal))
+		return rule.leavesToOperation(situationOf(session, nil, ordinal))
 	})
 	if len(pending) == 0 || guardswitch.DisabledByTest("finish-transitions") {
 		return nil, nil
@@ -50,7 +50,7 @@ func (f Finishers) Finish(ctx context.Context, session *step.Session, timeouts r
 	}
 	failures := map[int]error{}
 	due := slices.DeleteFunc(slices.Clone(pending), func(ordinal int) bool {
-		return rule.postpones(snapshot, ordinal, runner.PendingTransition(ordinal))
+		return rule.leavesToOperation(situationOf(session, snapshot, ordinal)) || rule.postpones(snapshot, ordinal, runner.PendingTransition(ordinal))
 	})
 	for _, batch := range batchesByUrgency(session.Network, withReachableCluster(snapshot, due, failures)) {
 		switch err := f.finishBatch(ctx, session, runner, snapshot, batch); {
@@ -68,7 +68,11 @@ func (f Finishers) Finish(ctx context.Context, session *step.Session, timeouts r
 		}
 	}
 	for _, ordinal := range pending {
-		if current := runner.PendingTransition(ordinal); current != nil && rule.blocks(situationOf(session, snapshot, ordinal)) {
+		current := runner.PendingTransition(ordinal)
+		if current == nil {
+			continue
+		}
+		if s := situationOf(session, snapshot, ordinal); !rule.takesOver(s) && rule.blocks(s) {
 			return revertErr, blockedError(session, ordinal, current, failures[ordinal])
 		}
 	}

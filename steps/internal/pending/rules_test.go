@@ -108,6 +108,14 @@ func TestWhichTransitionAnOperationTakesOver(t *testing.T) {
 	require.Equal(t, nothing, row(rules[operation.Resync].takesOver, situation{isNamed: true, dataReplaced: true}, ""))
 }
 
+func TestAResyncFirstFinishesARollbackThatCanGoOn(t *testing.T) {
+	t.Parallel()
+	leaves := rules[operation.Resync].leavesToOperation
+	require.Equal(t, "x.x..xx", row(leaves, thisNamed, ""))
+	require.Equal(t, "xxx..xx", row(leaves, thisNamed, "the rollback has failed"))
+	require.Equal(t, "xxx..xx", row(leaves, situation{isNamed: true, chainHalted: true}, ""))
+}
+
 func TestAScaleUpStartsThePodOfAHandoverOnlyAfterTheReleaseToARemoteSigner(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {

@@ -72,9 +72,9 @@ func (r *Runner) findTemplateTestTransition(batch roster.Ordinals) *v1alpha1.Tra
 // suspected if it has reached bystanders. Without bystanders, it is suspected if all of these hold:
 //   - the batch's nodes are running;
 //   - the halt is not due to a missed upgrade;
-//   - the validators that are down have too little power to explain the halt;
-//   - if the batch has only one node: that node has not signed from its new pod, and the diagnosis of the halt finds no
-//     other cause.
+//   - the validators that are down, or that the diagnosis of the halt names, have too little power to explain the halt;
+//   - if the batch has only one node: that node has not signed from its new pod, and the diagnosis finds no cause, or only
+//     one in other validators.
 func (r *Runner) isTemplateSuspectedOfHalt(ctx context.Context, batch roster.Ordinals) (bool, error) {
 	if r.findTemplateTestTransition(batch) == nil {
 		return false, nil
@@ -92,15 +92,26 @@ func (r *Runner) isTemplateSuspectedOfHalt(ctx context.Context, batch roster.Ord
 	}
 	diagnosis, err := r.session.DiagnoseHalt(ctx)
 	causedBy := func(cause diag.Reason) bool { return err == nil && diagnosis.Reason == cause }
-	if causedBy(census.CauseMissedUpgrade) || isSingleNode && !causedBy(census.CauseUnknown) {
+	var faulty []string // they have a fault of their own, and so say nothing about their peers
+	if isSingleNode && slices.ContainsFunc(ownFaults, causedBy) {
+		faulty = diagnosis.AffectedNames()
+	}
+	if causedBy(census.CauseMissedUpgrade) || isSingleNode && !causedBy(census.CauseUnknown) && len(faulty) == 0 {
 		return false, nil
 	}
 	// On a halted chain, a working pod may never become ready. A node that reports a height therefore counts as running.
 	statuses := r.NodeStatuses(ctx, nil, batch)
 	down := slices.DeleteFunc(slices.Clone(r.session.DesiredValidators), func(o int) bool {
-		return workload.IsReady(nodeStates.ByOrdinal[o].Pod) || statuses[o].Height > 0
+		isRunning := workload.IsReady(nodeStates.ByOrdinal[o].Pod) || statuses[o].Height > 0
+		return isRunning && !slices.Contains(faulty, r.session.Layout.Name(o))
 	})
 	return !slices.ContainsFunc(down, batch.Has) && !plan.HaveThirdOfPower(r.session.Network, down, r.session.DesiredValidators), nil
+}
+
+// ownFaults are the causes of a halt that concern only the validators which the diagnosis names.
+var ownFaults = []diag.Reason{
+	census.CauseAppHash, census.CauseBinaryFails, census.CauseProbeFailed, census.CauseOOMKilled, census.CauseDiskFull, census.CauseKeyMismatch,
+	census.CauseStartRefused,
 }
 
 // isBystander reports whether a validator's transition is that of a bystander, for which Rollcall deleted no pod.

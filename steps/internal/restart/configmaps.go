@@ -32,14 +32,24 @@ func (r *Runner) addConfigMapEvidence(
 		switch edit, err := keeper.ReadEdit(ctx, node.Cluster, name); {
 		case err != nil:
 			return nil, err
-		case edit.IsUndone:
-		case edit.Obstacle == "" && configmaps.RecordedContents(r.session.Network, node.Cluster, name).LoadedBy(node.Pod) == edit.Digest:
+		case r.keepsUndoneEdit(node, name, edit) && !transition.TraitsOf(record).IsRollback,
+			edit.CanRestore() && r.loadedDigest(node, name) == edit.Digest:
 			evidence.RestorableConfigMaps = append(evidence.RestorableConfigMaps, name)
-		case isTried:
+		case isTried && !edit.IsUndone:
 			obstacles = append(obstacles, notRestored(name, edit))
 		}
 	}
 	return obstacles, nil
+}
+
+func (r *Runner) loadedDigest(node workload.NodeState, name string) string {
+	return configmaps.RecordedContents(r.session.Network, node.Cluster, name).LoadedBy(node.Pod)
+}
+
+// keepsUndoneEdit reports whether a pod has loaded an edit that was undone since, as by the rollback of another node.
+func (r *Runner) keepsUndoneEdit(node workload.NodeState, name string, edit configmaps.Edit) bool {
+	loaded := r.loadedDigest(node, name)
+	return edit.IsUndone && loaded != "" && loaded != edit.Digest
 }
 
 func notRestored(name string, edit configmaps.Edit) string {

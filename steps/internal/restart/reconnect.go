@@ -366,7 +366,13 @@ func (r *Runner) redial(ctx context.Context, nodeStates *workload.NodeStates, or
 		gate.ReportReverted(ctx, r.session, nodeStates, updates)
 	}
 	if r.PendingTransition(ordinal) == nil {
-		if err := r.BeginTransitions(ctx, map[int]*v1alpha1.Transition{ordinal: r.redialTransition(nodeState)}); err != nil {
+		var err error
+		record := r.redialTransition(nodeState)
+		// The new pod loads every edit of a ConfigMap, which a rollback must then be able to undo.
+		if record.ConfigMaps, err = r.session.RestartChecker(nodeStates).EditedConfigMaps(ctx, ordinal); err != nil {
+			return false, err
+		}
+		if err := r.BeginTransitions(ctx, map[int]*v1alpha1.Transition{ordinal: record}); err != nil {
 			return false, err
 		}
 		r.redials.unverifiedNodes = r.redials.unverifiedNodes.Union(thisNode)

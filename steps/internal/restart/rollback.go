@@ -305,7 +305,7 @@ func (r *Runner) podToRevert(ctx context.Context, nodeStates *workload.NodeState
 		// The pod is recorded while a ConfigMap still has its edit, so that a later run does not delete the next pod too.
 		keeper := configmaps.NewKeeper(r.session.Clients, r.session.Network, nodeStates)
 		for _, name := range record.ConfigMaps {
-			if edit, err := keeper.ReadEdit(ctx, node.Cluster, name); err != nil || edit.CanRestore() {
+			if edit, err := keeper.ReadEdit(ctx, node.Cluster, name); err != nil || edit.CanRestore() || r.keepsUndoneEdit(node, name, edit) {
 				return string(node.Pod.UID), err
 			}
 		}
