@@ -25,7 +25,7 @@ func TestNoOperationStopsAPodThatACheckRefuses(t *testing.T) {
 	freeze := fault.New(fault.Refused, "a maintenance freeze is in effect").WithAdvice("%s", remedy.Status())
 	var refused, late atomic.Bool
 	precondition.Checks = append(slices.Clone(checks), precondition.Check{Action: precondition.Stop, Verify: func(_ context.Context, x precondition.Subject) error {
-		if first := !refused.Swap(true); first {
+		if x.Purpose != precondition.Eviction && !refused.Swap(true) { // the drain guard asks too
 			planning := x.Session.Step == "plan" || x.Session.Step == "await-height"
 			late.Store(!planning || network.TransitionOf(x.Session.Network, x.Ordinal) != nil)
 		}
