@@ -82,7 +82,7 @@ func (w *world) reviewCauses() {
 			v.recordWhile(editedSecret, w.haltedWithOtherKey)
 		}
 		if w.isHeldByDeletedClaim(v) {
-			v.recordWhile(damagedData, w.isHeldByDeletedClaim)
+			v.recordWhile(damagedData, func(v *validator) bool { return w.isHeldByDeletedClaim(v) || w.lacksData(v) })
 		}
 		if w.withdrewNewKey(v) {
 			v.recordWhile(editedSecret, w.awaitsKey)

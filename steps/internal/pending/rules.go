@@ -72,9 +72,9 @@ type rule struct {
 	// takesOver reports whether the operation's own steps continue a transition. The run first tries
 	// to finish every other transition.
 	takesOver func(situation) bool
-	// finishesRollbackFirst means that on a running chain, the run first tries to finish a rollback that it would take over.
-	// The operation keeps the pod's revision, which would otherwise be the one that has failed.
-	finishesRollbackFirst bool
+	// finishesTrialFirst means that on a running chain, the run first tries to finish the trial of a change, or its rollback.
+	// The operation keeps the pod's revision, which might otherwise be one that fails.
+	finishesTrialFirst bool
 	// blockedBy reports whether a transition that could not be finished blocks the operation. It is consulted for
 	// desired validators and for named non-validator nodes. In a resumed run, most transitions block regardless; see
 	// blocks.
@@ -132,7 +132,7 @@ var rules = map[operation.Name]rule{
 		blockedBy: func(s situation) bool {
 			return s.isNamed || transition.TraitsOf(s.Transition).ReplacesData && (!s.chainHalted || !s.isStalled())
 		},
-		mayEndHalt: true, finishesRollbackFirst: true,
+		mayEndHalt: true, finishesTrialFirst: true,
 	},
 	operation.Handover: {takesOver: matchRepeatedCommand(v1alpha1.TransitionHandover), blockedBy: func(s situation) bool {
 		// A stalled restart of the named validator may be stalled only for lack of a signer, which the handover provides.
@@ -166,7 +166,8 @@ func (r rule) blocks(s situation) bool {
 
 // leavesToOperation reports whether a transition is left to the operation's own steps without an attempt to finish it.
 func (r rule) leavesToOperation(s situation) bool {
-	finishesFirst := r.finishesRollbackFirst && transition.TraitsOf(s.Transition).IsRollback && !s.isStalled() && !s.chainHalted
+	isTrial := transition.TraitsOf(s.Transition).IsRollback || transition.IsRestartWithRollback(s.Transition)
+	finishesFirst := r.finishesTrialFirst && isTrial && !s.isStalled() && !s.chainHalted
 	return r.takesOver(s) && !finishesFirst
 }
 

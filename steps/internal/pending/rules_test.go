@@ -108,12 +108,15 @@ func TestWhichTransitionAnOperationTakesOver(t *testing.T) {
 	require.Equal(t, nothing, row(rules[operation.Resync].takesOver, situation{isNamed: true, dataReplaced: true}, ""))
 }
 
-func TestAResyncFirstFinishesARollbackThatCanGoOn(t *testing.T) {
+func TestAResyncFirstFinishesATrialThatCanGoOn(t *testing.T) {
 	t.Parallel()
 	leaves := rules[operation.Resync].leavesToOperation
 	require.Equal(t, "x.x..xx", row(leaves, thisNamed, ""))
 	require.Equal(t, "xxx..xx", row(leaves, thisNamed, "the rollback has failed"))
 	require.Equal(t, "xxx..xx", row(leaves, situation{isNamed: true, chainHalted: true}, ""))
+	trial := thisNamed
+	trial.Transition = &v1alpha1.Transition{Kind: v1alpha1.TransitionRestart, FromRevision: "a", ToRevision: "b"}
+	require.False(t, leaves(trial))
 }
 
 func TestAScaleUpStartsThePodOfAHandoverOnlyAfterTheReleaseToARemoteSigner(t *testing.T) {
