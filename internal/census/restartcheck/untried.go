@@ -37,7 +37,7 @@ func (in *checkInput) checkNothingUntried(ctx context.Context) (diag.Finding, er
 	if err != nil || in.checkLocations(locations).Severity != diag.Unknown || IsDataLossAccepted(in.Network, name) {
 		return diag.Finding{}, err
 	}
-	return diag.Finding{Severity: diag.Failed, Message: "an eviction could lose the chain data, because neither the pod's spec nor a restart has shown that it is on the volume",
+	return diag.Finding{Severity: diag.Failed, Message: "an eviction could lose the chain data: neither the pod's spec nor a restart has shown that it is on the volume",
 		Advice: remedy.New("let a run check it on one node: %s", remedy.Roll(in.NodeStates.Layout.Name(in.firstWithSameStorage(ctx, locations))))}, nil
 }
 
@@ -55,10 +55,14 @@ func (in *checkInput) checkNoEdit(ctx context.Context, event string) (diag.Findi
 	return diag.Finding{}, nil
 }
 
-// firstWithSameStorage returns the first node whose restart shows that the data survives in these locations.
+// firstWithSameStorage returns the first node whose restart shows that the data survives in these locations, and deploys no edit.
 func (in *checkInput) firstWithSameStorage(ctx context.Context, locations dataLocations) int {
 	for _, ordinal := range in.NodeStates.ExpectedNodes() {
-		if other, err := in.storageOfRevision(ctx, ordinal, in.NodeStates.ByOrdinal[ordinal].PodRevision); err == nil && other.locationID == locations.from.locationID {
+		other, err := in.storageOfRevision(ctx, ordinal, in.NodeStates.ByOrdinal[ordinal].PodRevision)
+		if err != nil || other.locationID != locations.from.locationID {
+			continue
+		}
+		if edited, err := in.EditedConfigMaps(ctx, ordinal); err == nil && len(edited) == 0 {
 			return ordinal
 		}
 	}
