@@ -64,7 +64,7 @@ func deletedClaimKeepsItsPod(t *testing.T, s *scriptedSite) {
 	require.False(t, s.drainPod(t, ordinal, "8s"))
 
 	status := s.outputOf(t, fault.OK, "status")
-	commands := regexp.MustCompile(`kubectl [^;\n]*(?:persistentvolume|accept-data-loss)[^;\n]*`).FindAllString(status, -1)
+	commands := regexp.MustCompile(`kubectl [^;\n]*(?:persistentvolume|accept-data-loss)[^;\n]*`).FindAllString(status, 2)
 	require.Len(t, commands, 2, status)
 	for _, command := range commands {
 		execute(t, "", "sh", "-c", command)

@@ -70,8 +70,8 @@ func (w *world) mustSucceed(a history.Action, situation string) {
 	height := w.chain.Height()
 	j := w.typeCommand(request{Action: a})
 	w.await("a command does not end", func() bool { return j.ended })
-	if m := (message{Advice: step.ErrorAdvice(j.err)}); fault.HasCode(j.err, fault.Refused) &&
-		(w.carryOut(m, w.keepVolume) || a.Kind == history.ResyncArchive && m.asksFor(remedy.FixTemplate) && w.follow(m, attempts{})) {
+	if m := (message{Advice: step.ErrorAdvice(j.err)}); j.err != nil && (w.carryOut(m, w.keepVolume) ||
+		fault.HasCode(j.err, fault.Refused) && a.Kind == history.ResyncArchive && m.asksFor(remedy.FixTemplate) && w.follow(m, attempts{})) {
 		w.settle()
 		if a.Kind == history.RecoverImage && w.chain.Height() > height { // reconcile has finished the recovery
 			return

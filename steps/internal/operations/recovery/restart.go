@@ -399,6 +399,13 @@ func (r *recovery) awaitSignaturesOrStall(ctx context.Context, batch roster.Ordi
 		stallErr = fault.New(fault.TimedOut, "the chain did not resume, and nothing was rolled back").
 			Because("%s", diagnosis.Message).WithAdvice("%s", diagnosis.FullAdvice())
 	}
+	for _, ordinal := range network.NodesInTransition(r.session.Network).Without(batch) {
+		// A node whose restart was refused may be the relay that the others need.
+		if record := r.PendingTransition(ordinal); record.Kind == v1alpha1.TransitionRecover && record.Stalled != "" {
+			stallErr = stallErr.WithAdvice("%s", network.AdviceFromMessage(r.session.Network, record.Stalled))
+			break
+		}
+	}
 	if record := r.PendingTransition(unproven[0]); record.Image == "" && record.FromRevision != "" && record.FromRevision != record.ToRevision {
 		stallErr = stallErr.WithAdvice("the recovery has deployed a changed pod template; if that is the cause, %s and %s; otherwise %s",
 			remedy.FixTemplate.WithText("fix or revert it"), remedy.RunCommandAgain, stallErr.Advice)

@@ -165,7 +165,7 @@ func (run *upgradeRun) handleFailure(ctx context.Context, cause error) error {
 		nextStep = remedy.New("suspend that tool, or %s; then run: %s", hazard.SelfHealAdvice, remedy.Upgrade())
 	case run.failedDoubleSignCheck:
 		nextStep = remedy.New("set double_sign_check_height to 0 in the nodes' settings, then run: %s", remedy.Upgrade())
-	case run.haltCause.Reason == census.CauseMissedUpgrade && len(run.keptPods) > 0:
+	case len(run.keptPods) > 0 && (run.haltCause.Reason == census.CauseMissedUpgrade || run.haltCause.Reason == census.CauseUnknown):
 		nextStep = cmp.Or(run.missingKeyAdvice(ctx, run.targetNodes), run.keptPodAdvice())
 	case run.haltCause.Reason == census.CausePeersFailed:
 		nextStep = run.haltCause.FullAdvice()

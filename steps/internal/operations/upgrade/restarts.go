@@ -41,7 +41,8 @@ func checkHaltedPodReplaceable(ctx context.Context, session *step.Session, state
 // replaced.
 func requireAnyPodReplaceable(ctx context.Context, session *step.Session, states *workload.NodeStates, upgradePlan *plan.Plan) (firstRefusal error) {
 	beforeHeight := upgradePlan.EstimatedDuration != "" // a plan has a time estimate only before the height
-	if beforeHeight || upgradePlan.RollingRestart.Upgrade.SwitchesInPlace {
+	mayRetryOthers := !session.Common.Resume && len(nodesBeingUpgraded(session.Network)) > 0 // a user may have fixed what they lack
+	if beforeHeight || mayRetryOthers || upgradePlan.RollingRestart.Upgrade.SwitchesInPlace {
 		return nil
 	}
 	for _, change := range upgradePlan.Changes {
