@@ -149,7 +149,7 @@ func checksWithoutCase() map[diag.Check]string {
 		"TestTheFixesRemoveTheHazardsAndKeepThePods follows its advice":  {diag.PodManagement, diag.PeerAddresses, diag.RPCServices},
 		"the simulator's user follows its advice in every history":       {diag.HaltCause, diag.Conditions, diag.Consensus},
 		"the scenario invalid-setting-without-checksum follows it":       {diag.ContainerRestarts, diag.NodeSettings},
-		"the scenario claim-deleted-in-use follows it":                          {diag.ClaimDeletion},
+		"the scenario claim-deleted-in-use follows it":                   {diag.ClaimDeletion},
 		"the scenario drain-with-edited-configmap follows it":            {diag.UntriedChange},
 		"not followed yet: it needs an object of the whole cluster":      {diag.StorageClass},
 		"not followed yet: it needs Argo, Flux, Argo CD or a controller": {diag.Argo, diag.WorkflowTemplates, diag.GitOpsSelfHeal, diag.GitOpsResults, diag.WorkloadOwner},

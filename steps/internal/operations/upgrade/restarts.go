@@ -40,7 +40,7 @@ func checkHaltedPodReplaceable(ctx context.Context, session *step.Session, state
 // requireAnyPodReplaceable returns an error if the chain has halted for an upgrade, and not a single pod may be
 // replaced.
 func requireAnyPodReplaceable(ctx context.Context, session *step.Session, states *workload.NodeStates, upgradePlan *plan.Plan) (firstRefusal error) {
-	beforeHeight := upgradePlan.EstimatedDuration != "" // a plan has a time estimate only before the height
+	beforeHeight := upgradePlan.EstimatedDuration != ""                                      // a plan has a time estimate only before the height
 	mayRetryOthers := !session.Common.Resume && len(nodesBeingUpgraded(session.Network)) > 0 // a user may have fixed what they lack
 	if beforeHeight || mayRetryOthers || upgradePlan.RollingRestart.Upgrade.SwitchesInPlace {
 		return nil
