@@ -238,3 +238,12 @@ func (c *Census) TolerableFailures(requiredBlocks int) int {
 func (c *Census) OutageWouldCostSignatures(validator Validator) bool {
 	return c.CountsAsLive(validator.Identity.Address) || c.SignedRecently(validator.Identity.Address) && workload.IsReady(validator.Pod)
 }
+
+// IsAvailable reports whether the chain can rely on a validator while another validator restarts. The validator must be
+// in the consensus set and sign, and its pod must be ready and not terminating. The pod is checked because commits show
+// a lost pod only two or three blocks later. On a halted chain no validator is available.
+func (c *Census) IsAvailable(validator Validator) bool {
+	health := c.Health(validator)
+	// A validator that misses some blocks counts too. Its votes are late, but a block that needs its vote waits for it.
+	return health.State == Healthy || health.Reason == ReasonMissesBlocks
+}

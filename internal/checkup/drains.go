@@ -5,22 +5,21 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/pdb"
-	"github.com/rollcall-dev/rollcall/internal/plan"
-	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
 // BlockedDrains finds why the drain of a Kubernetes node cannot succeed until a user acts.
 func BlockedDrains(ctx context.Context, s Snapshot) []diag.Finding {
-	return s.checkBudgets(ctx, func(cluster string, coverage *pdb.Coverage) []diag.Finding {
+	return s.CheckBudgets(ctx, func(cluster string, coverage *pdb.Coverage) []diag.Finding {
 		set := pdb.ConsensusSet{PowerByPod: map[string]int64{}}
 		if s.Census != nil {
-			set.Total, set.IsSettled = s.Census.Power.Total, s.Network.Status.LockHolder == "" && len(network.NodesInTransition(s.Network)) == 0
+			set.Total, set.IsSettled = s.Census.Power.Total, !hasWorkInProgress(s.Network.Status)
 			for _, node := range s.Census.AllNodes() {
-				set.IsSettled = set.IsSettled && (node.SetEntry == nil || plan.IsAvailable(s.Census, node))
+				set.IsSettled = set.IsSettled && (node.SetEntry == nil || s.Census.IsAvailable(node))
 				if node.Pod != nil && s.NodeStates.Layout.Cluster(node.Ordinal) == cluster {
 					set.PowerByPod[node.Pod.Name] = node.Power()
 				}
@@ -30,34 +29,14 @@ func BlockedDrains(ctx context.Context, s Snapshot) []diag.Finding {
 	})
 }
 
-// DrainsBlockedBy returns the check for the budgets under which no drain could succeed after a change of the consensus set.
-func DrainsBlockedBy(p *plan.Plan, change plan.SetChange) Check {
-	return func(ctx context.Context, s Snapshot) []diag.Finding {
-		layout, after := s.NodeStates.Layout, change.ResultingSet()
-		return s.checkBudgets(ctx, func(cluster string, coverage *pdb.Coverage) []diag.Finding {
-			set := pdb.ConsensusSet{PowerByPod: map[string]int64{}, Total: after.Power.Total}
-			pods := pdb.PodChange{Started: map[string]string{}, Stopped: p.PodsToStop, LeftBehind: p.IdlePods}
-			var sibling string // the pods of one network have the same labels, as a rule
-			for _, member := range after.Validators {
-				ordinal, isListed := layout.Ordinal(member.Name)
-				if !isListed || layout.Cluster(ordinal) != cluster {
-					continue
-				}
-				name := layout.PodName(ordinal)
-				if pod := s.NodeStates.ByOrdinal[ordinal].Pod; pod != nil {
-					name, sibling = pod.Name, pod.Name
-				} else {
-					pods.Started[name] = sibling
-				}
-				set.PowerByPod[name] = member.Power
-			}
-			return coverage.BlocksAfter(pods, set)
-		})
-	}
+func hasWorkInProgress(status v1alpha1.ValidatorNetworkStatus) bool {
+	return status.LockHolder != "" ||
+		slices.ContainsFunc(status.Roster, func(entry v1alpha1.RosterEntry) bool { return entry.Transition != nil || len(entry.FurtherNodes) > 0 }) ||
+		slices.ContainsFunc(status.Followers, func(follower v1alpha1.FollowerStatus) bool { return follower.Transition != nil })
 }
 
-// checkBudgets calls check for each readable cluster of the network.
-func (s Snapshot) checkBudgets(ctx context.Context, check func(cluster string, coverage *pdb.Coverage) []diag.Finding) (all []diag.Finding) {
+// CheckBudgets calls check for each readable cluster of the network.
+func (s Snapshot) CheckBudgets(ctx context.Context, check func(cluster string, coverage *pdb.Coverage) []diag.Finding) (all []diag.Finding) {
 	nodesByCluster := s.NodeStates.Layout.GroupByCluster(s.NodeStates.ExpectedNodes().Without(s.NodeStates.UnreadableNodes()))
 	for _, cluster := range slices.Sorted(maps.Keys(nodesByCluster)) {
 		coverage, err := pdb.ReadCoverage(ctx, s.Clients.ForCluster(cluster), s.Network)

@@ -27,15 +27,6 @@ import (
 // This file decides whether the drain of a Kubernetes node may evict validators now. Package pdb uses the result to
 // open a PodDisruptionBudget (allow evictions) or to close it.
 
-// IsAvailable reports whether the chain can rely on a validator while another validator restarts. The validator must be
-// in the consensus set and sign, and its pod must be ready and not terminating. The pod is checked because commits show
-// a lost pod only two or three blocks later. On a halted chain no validator is available.
-func IsAvailable(observed *census.Census, validator census.Validator) bool {
-	health := observed.Health(validator)
-	// A validator that misses some blocks counts too. Its votes are late, but a block that needs its vote waits for it.
-	return health.State == census.Healthy || health.Reason == census.ReasonMissesBlocks
-}
-
 // DrainBlocker returns why the chain cannot afford that the given PodDisruptionBudgets are open (allow evictions) at the same time;
 // the zero value if it can. Kubernetes checks each budget separately, and counts pods, not voting power. So the function assumes
 // the worst case: the strongest validators of all open budgets are evicted simultaneously. Whether each node would return is a
@@ -186,7 +177,7 @@ func unavailableNodes(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, 
 			continue
 		case node.Pod != nil && node.Pod.DeletionTimestamp == nil && !workload.IsReady(node.Pod):
 			first = cmp.Or(first, "the pod of "+name+" is not ready")
-		case !IsAvailable(observed, node) || !observed.HasSignedSinceStart(node.Identity.Address, workload.StartedAt(node.Pod), requiredBlocks):
+		case !observed.IsAvailable(node) || !observed.HasSignedSinceStart(node.Identity.Address, workload.StartedAt(node.Pod), requiredBlocks):
 			first = cmp.Or(first, name+" has not signed "+CountNoun(requiredBlocks, "block")+" since its pod started")
 		default:
 			continue

@@ -285,7 +285,7 @@ func isPossiblySigning(observed *census.Census, validator census.Validator) bool
 func IsDependable(observed *census.Census, validator census.Validator) bool {
 	isolated := validator.Node != nil && validator.Node.Peers == 0 &&
 		len(observed.ConsensusSet.Members) > 1 && !guardswitch.DisabledByTest("restart-connectivity")
-	return IsAvailable(observed, validator) && validator.NodeErr == nil && !isolated &&
+	return observed.IsAvailable(validator) && validator.NodeErr == nil && !isolated &&
 		observed.HasSignedSinceStart(validator.Identity.Address, workload.StartedAt(validator.Pod), 1)
 }
 

@@ -112,7 +112,8 @@ func (k *Keeper) Copy(ctx context.Context, working []*corev1.Pod, dryRun bool) (
 				err = ignoreForbidden(remove(ctx, clients, RejectedName(at.name))) // the nodes work with a later edit
 			}
 		}
-		if errs = append(errs, err); source != nil && err == nil {
+		errs = append(errs, err)
+		if source != nil && err == nil {
 			copied = append(copied, WorkingName(at.name))
 		}
 	}
@@ -199,7 +200,8 @@ func (k *Keeper) eachCopy(ctx context.Context, cluster string, visit func(duplic
 				errs = append(errs, err)
 			}
 		}
-		if options.Continue = page.Continue; options.Continue == "" {
+		options.Continue = page.Continue
+		if options.Continue == "" {
 			return errors.Join(errs...)
 		}
 	}

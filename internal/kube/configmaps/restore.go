@@ -50,7 +50,8 @@ func (k *Keeper) readEdit(ctx context.Context, cluster, name string) (edit Edit,
 	if edit.working, err = get(ctx, edit.clients, WorkingName(name)); err != nil {
 		return edit, err
 	}
-	if edit.IsUndone = edit.working != nil && haveSameContent(edit.source, edit.working); edit.IsUndone {
+	edit.IsUndone = edit.working != nil && haveSameContent(edit.source, edit.working)
+	if edit.IsUndone {
 		return edit, nil
 	}
 	if edit.Obstacle, err = k.obstacle(ctx, cluster, edit.source, edit.working); edit.Obstacle == "" && edit.working == nil {

@@ -137,7 +137,8 @@ func readClosure(object *policyv1.PodDisruptionBudget) (record *closedRecord, or
 	current := settingOf(object.Spec)
 	text, isClosed := object.Annotations[recordAnnotation]
 	if !isClosed {
-		if text, current, isClosed = earlierClosure(object); !isClosed {
+		text, current, isClosed = earlierClosure(object)
+		if !isClosed {
 			return nil, current, nil
 		}
 	}
@@ -165,7 +166,7 @@ func isGuardOff(object *policyv1.PodDisruptionBudget) bool {
 
 // nextClosure returns the record with which a budget is closed, or nil if the budget should keep its original setting.
 func nextClosure(b *budgetState, why cause, now time.Time) *closedRecord {
-	if isGuardOff(b.PodDisruptionBudget) || b.original.setting.equals(setting{}) {
+	if isGuardOff(b.PodDisruptionBudget) || b.original.equals(setting{}) {
 		return nil
 	}
 	now = now.UTC().Truncate(time.Second)

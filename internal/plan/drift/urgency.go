@@ -71,7 +71,7 @@ func (f *finder) risksJail(ordinal int, pending *v1alpha1.Transition) bool {
 	case len(pending.Dependents) > 0:
 		return f.observed.Height < pending.JailHeight
 	}
-	return validator.SetEntry != nil && validator.Divergence == "" && !plan.IsAvailable(f.observed, *validator)
+	return validator.SetEntry != nil && validator.Divergence == "" && !f.observed.IsAvailable(*validator)
 }
 
 // nodeStates returns the state of the pods and workloads; nil if it is unknown.

@@ -228,7 +228,7 @@ func checkPodCanStart(ctx context.Context, subject Subject) error {
 func hasWorkingNode(subject Subject) bool {
 	vnet := subject.Session.Network
 	if subject.Plan != nil && subject.Plan.Census != nil {
-		if node := subject.Plan.Census.Get(subject.Ordinal); node != nil && !node.IsFollower() && !plan.IsAvailable(subject.Plan.Census, *node) {
+		if node := subject.Plan.Census.Get(subject.Ordinal); node != nil && !node.IsFollower() && !subject.Plan.Census.IsAvailable(*node) {
 			return false
 		}
 	}

@@ -86,20 +86,8 @@ func PlanRestart(
 	target := planner.RestartTarget(validator.Ordinal,
 		rollout.RestartRequest{DeploysTemplate: options.UseCurrentTemplate, NoRollback: options.NoRollback})
 	restart.FromRevision, restart.ToRevision, restart.NoRollback = target.FromRevision, target.ToRevision, target.NoRollback
-	switch {
-	case node.Pod == nil && !node.ExpectsPod && roster.IsAuxiliary(validator.Ordinal):
-		return nil, fault.New(fault.Refused, "%s has no pod to restart", observed.DisplayName(validator.Ordinal)).Because("%s", node.NoPodReason).
-			WithAdvice("start it with the tool that manages its workload")
-	case node.Pod == nil && !node.ExpectsPod && session.Layout.IsRetired(validator.Ordinal):
-		return nil, fault.New(fault.Refused, "%s is retired, and is not restarted", observed.DisplayName(validator.Ordinal)).
-			WithAdvice("to bring it back, run: %s", remedy.Reinstate(session.Layout.Name(validator.Ordinal)))
-	case node.Pod == nil && !node.ExpectsPod && validator.HasMovedKey():
-		return nil, fault.New(fault.Refused, "%s has no pod to restart, because its key has moved to another network",
-			observed.DisplayName(validator.Ordinal)).
-			WithAdvice("to take it out of this network, run: %s", remedy.Remove(session.Layout.Name(validator.Ordinal)))
-	case node.Pod == nil && !node.ExpectsPod:
-		return nil, fault.New(fault.Refused, "%s has no pod to restart, because it has not been started", observed.DisplayName(validator.Ordinal)).
-			WithAdvice("finish the scale-up first: %s", remedy.Scale(len(session.DesiredValidators)))
+	if node.Pod == nil && !node.ExpectsPod {
+		return nil, noPodError(session, observed, validator)
 	}
 	var err error
 	if options.Purpose == "" {
@@ -119,6 +107,24 @@ func PlanRestart(
 		return restart, err
 	}
 	return restart, cmp.Or(checkDoubleSignSetting(ctx, session, observed, validator, restart), checkVolumeSetup(ctx, session, observed, validator, restart))
+}
+
+// noPodError refuses the restart of a node that neither has nor expects a pod.
+func noPodError(session *step.Session, observed *census.Census, validator census.Validator) error {
+	switch {
+	case roster.IsAuxiliary(validator.Ordinal):
+		return fault.New(fault.Refused, "%s has no pod to restart", observed.DisplayName(validator.Ordinal)).Because("%s", observed.NodeStates.ByOrdinal[validator.Ordinal].NoPodReason).
+			WithAdvice("start it with the tool that manages its workload")
+	case session.Layout.IsRetired(validator.Ordinal):
+		return fault.New(fault.Refused, "%s is retired, and is not restarted", observed.DisplayName(validator.Ordinal)).
+			WithAdvice("to bring it back, run: %s", remedy.Reinstate(session.Layout.Name(validator.Ordinal)))
+	case validator.HasMovedKey():
+		return fault.New(fault.Refused, "%s has no pod to restart, because its key has moved to another network",
+			observed.DisplayName(validator.Ordinal)).
+			WithAdvice("to take it out of this network, run: %s", remedy.Remove(session.Layout.Name(validator.Ordinal)))
+	}
+	return fault.New(fault.Refused, "%s has no pod to restart, because it has not been started", observed.DisplayName(validator.Ordinal)).
+		WithAdvice("finish the scale-up first: %s", remedy.Scale(len(session.DesiredValidators)))
 }
 
 // editsToTry returns the ConfigMaps with whose present content a node has not worked yet.

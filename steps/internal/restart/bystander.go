@@ -99,13 +99,18 @@ func (r *Runner) isTemplateSuspectedOfHalt(ctx context.Context, batch roster.Ord
 	if causedBy(census.CauseMissedUpgrade) || isSingleNode && !causedBy(census.CauseUnknown) && len(faulty) == 0 {
 		return false, nil
 	}
+	return r.isHaltUnexplained(ctx, nodeStates, batch, faulty), nil
+}
+
+// isHaltUnexplained reports whether the batch's nodes run, and the validators that are down or faulty have less than a third of the power.
+func (r *Runner) isHaltUnexplained(ctx context.Context, nodeStates *workload.NodeStates, batch roster.Ordinals, faulty []string) bool {
 	// On a halted chain, a working pod may never become ready. A node that reports a height therefore counts as running.
 	statuses := r.NodeStatuses(ctx, nil, batch)
 	down := slices.DeleteFunc(slices.Clone(r.session.DesiredValidators), func(o int) bool {
 		isRunning := workload.IsReady(nodeStates.ByOrdinal[o].Pod) || statuses[o].Height > 0
 		return isRunning && !slices.Contains(faulty, r.session.Layout.Name(o))
 	})
-	return !slices.ContainsFunc(down, batch.Has) && !plan.HaveThirdOfPower(r.session.Network, down, r.session.DesiredValidators), nil
+	return !slices.ContainsFunc(down, batch.Has) && !plan.HaveThirdOfPower(r.session.Network, down, r.session.DesiredValidators)
 }
 
 // ownFaults are the causes of a halt that concern only the validators which the diagnosis names.

@@ -112,7 +112,8 @@ func (r *Runner) decideEndings(ctx context.Context, proof *Proof) (_ endings, no
 			}
 			obstacles = append(obstacles, r.addRevisionEvidence(ctx, nodeStates, ordinal, &evidence))
 			kept, err := r.addConfigMapEvidence(ctx, keeper, nodeStates.ByOrdinal[ordinal], record, &evidence)
-			if obstacles = append(obstacles, kept...); err != nil {
+			obstacles = append(obstacles, kept...)
+			if err != nil {
 				return nil, nil, err
 			}
 		}
@@ -137,7 +138,8 @@ func (r *Runner) addRevisionEvidence(ctx context.Context, nodeStates *workload.N
 	if !transition.TestsNewRevision(record) {
 		return ""
 	}
-	if evidence.IsRevisionCleared = r.onlyChangesWorkingHaltHeight(ctx, nodeStates, ordinal); evidence.IsRevisionCleared {
+	evidence.IsRevisionCleared = r.onlyChangesWorkingHaltHeight(ctx, nodeStates, ordinal)
+	if evidence.IsRevisionCleared {
 		return ""
 	}
 	obstacle = r.rollbackObstacle(ctx, nodeStates, ordinal, record)

@@ -56,7 +56,7 @@ func (r *Runner) rollbackObstacle(ctx context.Context, nodeStates *workload.Node
 func (r *Runner) onlyChangesWorkingHaltHeight(ctx context.Context, nodeStates *workload.NodeStates, ordinal int) bool {
 	record, nodeState := r.PendingTransition(ordinal), nodeStates.ByOrdinal[ordinal]
 	signsWithHaltHeight := func(validator census.Validator) bool {
-		return r.PendingTransition(validator.Ordinal) == nil && plan.IsAvailable(r.LastCensus, validator) &&
+		return r.PendingTransition(validator.Ordinal) == nil && r.LastCensus.IsAvailable(validator) &&
 			workload.HaltHeight(workload.NodeContainer(validator.Pod)) == workload.HaltHeight(workload.NodeContainer(nodeState.Pod))
 	}
 	if nodeState.PodRevision != record.ToRevision {
@@ -96,7 +96,8 @@ func (r *Runner) rollBackAndEnd(ctx context.Context, nodeStates *workload.NodeSt
 	}
 	revertsRevision := r.PendingTransition(failed[0]).FromRevision != r.PendingTransition(failed[0]).ToRevision
 	proof, decided := r.rollBackAndVerify(ctx, nodeStates, ordinals)
-	switch stalled = decided.nodesWith(transition.Stall); {
+	stalled = decided.nodesWith(transition.Stall)
+	switch {
 	case proof.Result == transition.Failed:
 		return r.stallRollback(ctx, ordinals, proof.Proven, proof.Err, cause)
 	case proof.Result != transition.Proven:
@@ -162,7 +163,8 @@ func (r *Runner) rollBackAndVerify(ctx context.Context, nodeStates *workload.Nod
 			proof.Result, proof.Err = transition.Interrupted, r.overwrittenRollbackError(nodeStates, nodes)
 		}
 		decided, latest, err := r.decideEndings(ctx, &proof)
-		if attempt++; err == nil && len(decided.nodesWith(transition.Revert)) > 0 && attempt <= rollbackAttempts {
+		attempt++
+		if err == nil && len(decided.nodesWith(transition.Revert)) > 0 && attempt <= rollbackAttempts {
 			if err = r.recordFailure(ctx, latest, decided); err == nil {
 				continue
 			}

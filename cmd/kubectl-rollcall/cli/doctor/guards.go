@@ -126,7 +126,8 @@ func (e *examination) checkBlockedDrains(ctx context.Context) {
 		if block.Check != diag.NodeDrains && slices.ContainsFunc(e.checks, hasOwnRow) || block.Severity == diag.Unknown && slices.ContainsFunc(e.checks, hasOwnRow) {
 			continue
 		}
-		if block.Check = diag.NodeDrains; block.Severity >= diag.Warning {
+		block.Check = diag.NodeDrains
+		if block.Severity >= diag.Warning {
 			e.checks = slices.DeleteFunc(e.checks, func(f diag.Finding) bool { return f.Check == diag.NodeDrains && f.Severity == diag.OK })
 		}
 		e.add(block)

@@ -158,7 +158,7 @@ func checkPlan(ctx context.Context, s *step.Session, observed *census.Census, sc
 	}
 	if !scalePlan.Empty() {
 		snapshot := checkup.Snapshot{Checker: s.RestartChecker(observed.NodeStates), Census: observed}
-		scalePlan.Warnings = append(scalePlan.Warnings, checkup.PlanWarnings(snapshot.Run(ctx, checkup.DrainsBlockedBy(scalePlan, change)))...)
+		scalePlan.Warnings = append(scalePlan.Warnings, checkup.PlanWarnings(snapshot.Run(ctx, drainsBlockedBy(scalePlan, change)))...)
 	}
 	if !operation.Get(s.Common.Operation).OnlyStakes() && !observed.NodeStates.IsScaledExternally() {
 		if err := checkPeersStayConnected(ctx, s, observed, observed.NodeStates.ValidatorsAfterScaling(s.DesiredValidators)); err != nil {

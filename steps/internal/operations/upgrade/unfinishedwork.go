@@ -61,7 +61,8 @@ func rollBackFailedRestarts(ctx context.Context, session *step.Session, runner *
 		}
 	}
 	reverted, err := runner.RecordFailedStarts(ctx, newlyFailed)
-	if toRollBack = toRollBack.Union(reverted); err != nil || len(toRollBack) == 0 {
+	toRollBack = toRollBack.Union(reverted)
+	if err != nil || len(toRollBack) == 0 {
 		return ignoreUnlessFatal(ctx, session, err, "the rollback of "+runner.JoinNames(newlyFailed))
 	}
 	session.RecordEvent(ctx, network.EventWarning, v1alpha1.EventPutBack,
