@@ -4,7 +4,7 @@ singleFaults:
   commitOfLayoutClusters: 8c0e1326
 histories:
   # Measurements and fixes have used the seeds up to this one. `run.sh search` refuses them.
-  usedUpTo: 2027051999
+  usedUpTo: 2027101999
   commit: 3268ae5e
   firstSeed: 2027050000
   lastSeed: 2027051999
