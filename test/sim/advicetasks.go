@@ -382,7 +382,8 @@ func (w *world) correct() bool {
 func (w *world) revertPendingEdits() (changed bool) {
 	if working, exists := w.cluster.Get(cluster.ConfigMaps, configmaps.WorkingName(flagsName)).(*corev1.ConfigMap); exists {
 		flags, _ := w.cluster.Get(cluster.ConfigMaps, flagsName).(*corev1.ConfigMap)
-		if changed = flags != nil && !maps.Equal(flags.Data, working.Data); changed {
+		changed = flags != nil && !maps.Equal(flags.Data, working.Data)
+		if changed {
 			w.putFlags(working.Data)
 		}
 	}

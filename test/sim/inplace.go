@@ -63,7 +63,8 @@ func (w *world) putFlags(data map[string]string) {
 }
 
 func (w *world) editFlags(flag string) {
-	if w.noTarget = !w.MountedFlags; w.noTarget {
+	w.noTarget = !w.MountedFlags
+	if w.noTarget {
 		return
 	}
 	w.editedSubjects([]subject{templates})

@@ -42,7 +42,7 @@ func (m configMapClient) Get(ctx context.Context, name string, _ metav1.GetOptio
 
 // Delete implements ConfigMapInterface.
 func (m configMapClient) Delete(ctx context.Context, name string, _ metav1.DeleteOptions) error {
-	_, err := m.c.write(ctx, Write{Verb: "delete", Resource: ConfigMaps, Name: name, Effect: true}, func() (Object, error) {
+	_, err := m.c.write(ctx, Write{Verb: "delete", Resource: ConfigMaps, Name: name, Effect: true}, func() (Object, error) { //nolint:contextcheck // the model's controllers take no context
 		old, err := m.c.cluster.get(ConfigMaps, name)
 		m.c.cluster.Remove(ConfigMaps, name)
 		return old, err
@@ -59,8 +59,9 @@ func (c *Cluster) patchConfigMap(name string, kind types.PatchType, raw []byte, 
 		}
 		before, encodeErr := json.Marshal(old)
 		patch, decodeErr := jsonpatch.DecodePatch(raw)
-		if raw, err = patch.Apply(before); errors.Join(encodeErr, decodeErr, err) != nil {
-			return nil, apierrors.NewBadRequest(errors.Join(encodeErr, decodeErr, err).Error())
+		raw, err = patch.Apply(before)
+		if err := errors.Join(encodeErr, decodeErr, err); err != nil {
+			return nil, apierrors.NewBadRequest(err.Error())
 		}
 	}
 	patched := &corev1.ConfigMap{}
