@@ -64,6 +64,8 @@ func CanResumeTransition(observed *census.Census, ordinal int, pending *v1alpha1
 		return true // the recovery stalled during a halt, and that halt is over
 	case pending.Kind == v1alpha1.TransitionRotate && observed.SigningStreak(pending.ToKey) > 0:
 		return true
+	case transition.TriesEdits(pending) && workload.LastExit(state.Pod) != nil && string(state.Pod.UID) != pending.Pod:
+		return true // the pod has started only after the stall, and the edit can still be undone
 	case !workload.IsReady(state.Pod) || string(state.Pod.UID) == pending.Pod:
 		return false
 	case validator.SetEntry != nil:

@@ -11,8 +11,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
@@ -33,7 +35,8 @@ const (
 // operation that restarts validators must not stop before they sign again. Such an operation checks for an upgrade
 // itself, while it verifies their signatures.
 func (s *Session) yieldToUpgrade(ctx context.Context) (_ context.Context, stop func()) {
-	if op, known := operation.Find(s.Common.Operation); !known || op.Restarts {
+	op, known := operation.Find(s.Common.Operation)
+	if !known || op.Restarts {
 		return ctx, func() {}
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -46,7 +49,7 @@ func (s *Session) yieldToUpgrade(ctx context.Context) (_ context.Context, stop f
 			case <-time.After(upgradeCheckInterval):
 				// A failed request is no reason to stop the run; the next check repeats it.
 				if n, err := store.Get(ctx); err == nil && len(rollout.FutureUpgrades(n)) > 0 {
-					if upgrade, due := dueUpgrade(ctx, adapter, n); due && willHalt(ctx, clients, n, upgrade) {
+					if upgrade, due := dueUpgrade(ctx, adapter, n); due && willHalt(ctx, clients, n, upgrade) && !restoresPods(ctx, clients, n, op) {
 						cancel(fault.New(fault.Refused, "the run stops and releases the lock, because upgrade %q is due at height %d",
 							upgrade.Name, upgrade.Height).
 							WithAdvice("%s after the upgrade; otherwise %s then",
@@ -79,6 +82,19 @@ func willHalt(ctx context.Context, clients *kube.Clients, n *v1alpha1.ValidatorN
 		}
 	}
 	return false
+}
+
+// restoresPods reports whether the run has yet to start members that were scaled away. The upgrade may need them for a quorum.
+func restoresPods(ctx context.Context, clients *kube.Clients, n *v1alpha1.ValidatorNetwork, op operation.Operation) bool {
+	if !op.OnlyStakes() || n.Status.LastOperation == nil {
+		return false
+	}
+	desired, err := roster.LayoutOf(n).ValidatorsForCount(int(n.Status.LastOperation.Validators))
+	if err != nil {
+		return false
+	}
+	nodeStates, err := workload.NewAllowingUnreadable(clients, n).List(ctx)
+	return err == nil && len(plan.MissingDesiredPods(n, nodeStates, desired)) > 0
 }
 
 // dueUpgrade returns the upgrade of spec.upgrades that the chain has reached, or will reach within upgradeLeadTime. An

@@ -42,6 +42,8 @@ const (
 	Complete
 	// Revert turns the transition into a rollback, or extends that rollback.
 	Revert
+	// Retry restores ConfigMaps, and replaces the pod again. It takes the place of Revert in a key change, which cannot be undone.
+	Retry
 	// Stall keeps the transition until a user acts.
 	Stall
 )
@@ -52,6 +54,8 @@ type Evidence struct {
 	// IsRevisionCleared is true if the new revision only changes a halt height, with which another validator signs. A rollback would
 	// not help the node, and would make it miss the upgrade or stop without one.
 	IsRevisionCleared bool
+	// IsBelowAppliedUpgrade is true if the node has failed only because its data predates an upgrade that the chain has applied.
+	IsBelowAppliedUpgrade bool
 	// CanRunPreviousRevision is true if the node can return to the revision from before the restart.
 	CanRunPreviousRevision bool
 	// RestorableConfigMaps are the ConfigMaps whose edit the new pod has loaded, and that Rollcall can restore.
@@ -61,7 +65,7 @@ type Evidence struct {
 // Ending is how a restart ends.
 type Ending struct {
 	Outcome Outcome
-	// RevertsRevision and RestoredConfigMaps are what the outcome Revert undoes.
+	// RevertsRevision and RestoredConfigMaps are what the outcomes Revert and Retry undo.
 	RevertsRevision    bool
 	RestoredConfigMaps []string
 	// BlamesRevision is true if the new revision counts as failed, so that no other node gets it.
@@ -81,17 +85,20 @@ func EndingOf(t *v1alpha1.Transition, seen Evidence) Ending {
 	}
 	triedRevision := TestsNewRevision(t) && !seen.IsRevisionCleared
 	// The revision of an unscheduled pod is not blamed. It is reverted only so that the pod works once it is scheduled.
-	ending := Ending{Outcome: Stall, BlamesRevision: triedRevision && seen.Result != Unscheduled}
+	ending := Ending{Outcome: Stall, BlamesRevision: triedRevision && seen.Result != Unscheduled && !seen.IsBelowAppliedUpgrade}
 	// A ConfigMap stays if its revision must stay, because the new revision may need the edit.
 	if t.NoRollback || triedRevision && !seen.CanRunPreviousRevision {
 		return ending
 	}
 	ending.RevertsRevision = triedRevision
 	// The edit may be shared with other nodes, and nothing speaks against it before a container has started with it.
-	if seen.Result == Failed && TraitsOf(t).IsRestartOrRollback() {
+	if seen.Result == Failed && (TraitsOf(t).IsRestartOrRollback() || TraitsOf(t).ChangesKey) {
 		ending.RestoredConfigMaps = seen.RestorableConfigMaps
 	}
-	if ending.RevertsRevision || len(ending.RestoredConfigMaps) > 0 {
+	switch {
+	case TraitsOf(t).ChangesKey && len(ending.RestoredConfigMaps) > 0:
+		ending.Outcome = Retry
+	case ending.RevertsRevision || len(ending.RestoredConfigMaps) > 0:
 		ending.Outcome = Revert
 	}
 	return ending

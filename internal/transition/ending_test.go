@@ -17,6 +17,7 @@ func TestHowARestartEnds(t *testing.T) {
 		kept     = v1alpha1.Transition{Kind: v1alpha1.TransitionRestart, FromRevision: "a", ToRevision: "b", NoRollback: true}
 		rollback = v1alpha1.Transition{Kind: v1alpha1.TransitionRollback, FromRevision: "b", ToRevision: "a"}
 		resync   = v1alpha1.Transition{Kind: v1alpha1.TransitionResync, FromRevision: "a", ToRevision: "a"}
+		rotation = v1alpha1.Transition{Kind: v1alpha1.TransitionRotate, FromRevision: "a", ToRevision: "a"}
 	)
 	everything := func(result Result) Evidence {
 		return Evidence{Result: result, CanRunPreviousRevision: true, RestorableConfigMaps: edit}
@@ -44,6 +45,10 @@ func TestHowARestartEnds(t *testing.T) {
 		"the revision works elsewhere":  {deploys, Evidence{Result: Failed, CanRunPreviousRevision: true, IsRevisionCleared: true}, Ending{Outcome: Stall}},
 		"a rollback has failed":         {rollback, Evidence{Result: Failed, CanRunPreviousRevision: true}, Ending{Outcome: Stall}},
 		"it has first loaded the edit":  {rollback, everything(Failed), Ending{Outcome: Revert, RestoredConfigMaps: edit}},
+		"its data predates an upgrade":  {kept, Evidence{Result: Failed, IsBelowAppliedUpgrade: true}, Ending{Outcome: Stall}},
+		"a key change loaded the edit":  {rotation, everything(Failed), Ending{Outcome: Retry, RestoredConfigMaps: edit}},
+		"a key change without an edit":  {rotation, Evidence{Result: Failed}, Ending{Outcome: Stall}},
+		"a key change has not started":  {rotation, everything(NotStarted), Ending{Outcome: Stall}},
 		"a resync undoes nothing":       {resync, everything(Failed), Ending{Outcome: Stall}},
 	} {
 		require.Equal(t, c.want, EndingOf(&c.record, c.seen), name)

@@ -99,6 +99,11 @@ func IsRestartWithRollback(transition *v1alpha1.Transition) bool {
 	return TraitsOf(transition).IsRollingRestart && CanRollBack(transition)
 }
 
+// TriesEdits reports whether a transition is an ordinary restart that restores edited ConfigMaps if the node fails.
+func TriesEdits(transition *v1alpha1.Transition) bool {
+	return IsRestartWithRollback(transition) && len(transition.ConfigMaps) > 0
+}
+
 // ChangeKind changes the kind of a transition, and the fields whose meaning depends on the kind.
 func ChangeKind(transition *v1alpha1.Transition, kind v1alpha1.TransitionKind) {
 	switch to := TraitsOfKind(kind); {

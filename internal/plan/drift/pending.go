@@ -81,14 +81,17 @@ func (f *finder) reportRequestedWork() (next *Repair) {
 
 // runsBeforeScalingRepair reports whether unfinished requested work runs before the repair of the validator set.
 //
-// An upgrade always runs first. Other requested work also runs first, except in two cases:
+// An upgrade runs first, unless it has timed out on a halted chain that lacks pods. Other requested work also runs first, except in two cases:
 //   - The chain is halted. The requested work cannot be verified without blocks, so the repair must first bring the
 //     missing pods back.
 //   - The requested work was refused last time, and the repair need not wait for a backoff. The repair may restore the
 //     voting power that the requested work needs.
 func (f *finder) runsBeforeScalingRepair(requested *Repair) bool {
-	if f.Repair == nil || operation.Get(requested.Operation).WaitsForHeight {
+	if f.Repair == nil {
 		return true
+	}
+	if operation.Get(requested.Operation).WaitsForHeight { // a node that is below the height may need the missing pods as peers
+		return !f.lastFailed(requested.Operation, fault.TimedOut) || f.backoff(f.Repair) > 0 || !plan.IsHaltedWithMissingPods(f.vnet, f.observed, f.desired)
 	}
 	repairGoesFirst := f.lastFailed(requested.Operation, fault.Refused) && f.backoff(f.Repair) == 0
 	return !f.isHalted() && !repairGoesFirst

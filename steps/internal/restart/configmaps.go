@@ -5,16 +5,20 @@ import (
 	"maps"
 	"slices"
 
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/configmaps"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step/precondition"
 	"github.com/rollcall-dev/rollcall/internal/transition"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
 // This file restores the edited ConfigMaps with which a node has failed, and reports that.
@@ -24,15 +28,17 @@ func (r *Runner) addConfigMapEvidence(
 	ctx context.Context, keeper *configmaps.Keeper, node workload.NodeState, record *v1alpha1.Transition, evidence *transition.Evidence,
 ) (obstacles []string, _ error) {
 	for _, name := range configmaps.CopiedNames(node.Pod) {
-		// The pod of a rollback may be the first that starts with an edit, if the new revision could not start at all.
-		isTried := slices.Contains(record.ConfigMaps, name)
-		if evidence.Result != transition.Failed || record.NoRollback || !isTried && !transition.TraitsOf(record).IsRollback {
+		// The pod of a rollback may be the first that starts with an edit, if the new revision could not start at all. A key change
+		// cannot wait for the trial of an edit once the key is released or registered.
+		isTried, kind := slices.Contains(record.ConfigMaps, name), transition.TraitsOf(record)
+		mayBeAtFault := isTried || kind.IsRollback || kind.ChangesKey && hasExitedByItself(node.Pod)
+		if evidence.Result != transition.Failed || record.NoRollback || !mayBeAtFault {
 			continue
 		}
 		switch edit, err := keeper.ReadEdit(ctx, node.Cluster, name); {
 		case err != nil:
 			return nil, err
-		case r.keepsUndoneEdit(node, name, edit) && !transition.TraitsOf(record).IsRollback,
+		case r.keepsUndoneEdit(node, name, edit) && !kind.IsRollback,
 			edit.CanRestore() && r.loadedDigest(node, name) == edit.Digest:
 			evidence.RestorableConfigMaps = append(evidence.RestorableConfigMaps, name)
 		case isTried && !edit.IsUndone:
@@ -40,6 +46,33 @@ func (r *Runner) addConfigMapEvidence(
 		}
 	}
 	return obstacles, nil
+}
+
+// hasExitedByItself reports whether a node has exited for another reason than the lack of its remote signer.
+func hasExitedByItself(pod *corev1.Pod) bool {
+	exit := workload.LastExit(pod)
+	return exit != nil && nodelog.LastMessage(exit.Message, nodelog.SignerMissing).Kind == nodelog.Unrecognized
+}
+
+// hasRestorableEdit reports whether a failed pod has loaded an edit that can be undone. An edit that cannot be read counts as none.
+func (r *Runner) hasRestorableEdit(ctx context.Context, nodeStates *workload.NodeStates, ordinal int) bool {
+	evidence := transition.Evidence{Result: transition.Failed}
+	keeper := configmaps.NewKeeper(r.session.Clients, r.session.Network, nodeStates)
+	_, err := r.addConfigMapEvidence(ctx, keeper, nodeStates.ByOrdinal[ordinal], r.PendingTransition(ordinal), &evidence)
+	return err == nil && len(evidence.RestorableConfigMaps) > 0
+}
+
+// endTrialOfEdits records that the edits of stalled restarts have had their trial, unless the pod has yet to start; see
+// plan.CanResumeTransition. nodeStates is nil if no pod has failed.
+func (r *Runner) endTrialOfEdits(ctx context.Context, nodeStates *workload.NodeStates, stalled roster.Ordinals) error {
+	tried := slices.DeleteFunc(slices.Clone(stalled), func(ordinal int) bool {
+		record := r.PendingTransition(ordinal)
+		return !transition.TriesEdits(record) || nodeStates != nil && !hasStartedSince(nodeStates.ByOrdinal[ordinal], record)
+	})
+	if len(tried) == 0 {
+		return nil
+	}
+	return r.EditTransitions(ctx, tried, func(record *v1alpha1.Transition) { record.ConfigMaps = nil })
 }
 
 func (r *Runner) loadedDigest(node workload.NodeState, name string) string {
@@ -128,8 +161,30 @@ func (r *Runner) restoreConfigMap(ctx context.Context, keeper *configmaps.Keeper
 	return true, nil
 }
 
+// retryWithRestoredConfigMaps undoes the edits with which the pod of a key change has failed, and replaces that pod. It sets NoRollback,
+// so that this happens only once.
+func (r *Runner) retryWithRestoredConfigMaps(ctx context.Context, nodeStates *workload.NodeStates, ordinal int, names []string) error {
+	node, nodes := nodeStates.ByOrdinal[ordinal], roster.Ordinals{ordinal}
+	if err := r.EditTransitions(ctx, nodes, func(record *v1alpha1.Transition) { record.ConfigMaps = names }); err != nil {
+		return err
+	}
+	if err := r.restoreConfigMaps(ctx, nodes); err != nil {
+		return err
+	}
+	replacement := gate.PodDeletion{Ordinal: ordinal, Pod: node.Pod, Revision: node.PodRevision}
+	if err := r.Stop(ctx, gate.StopRequest{Purpose: precondition.Rollback, Deletions: []gate.PodDeletion{replacement}}); err != nil {
+		return err
+	}
+	return r.EditTransitions(ctx, nodes, func(record *v1alpha1.Transition) {
+		record.Pod, record.ConfigMaps, record.NoRollback, record.JailHeight = string(node.Pod.UID), nil, true, 0
+	})
+}
+
 // withRestoredConfigMaps adds to an error which ConfigMaps the run has restored, and how to apply their edits again.
 func (r *Runner) withRestoredConfigMaps(err error) error {
+	if err == nil { // the run's warnings have that
+		return nil
+	}
 	for _, key := range slices.Sorted(maps.Keys(r.restored)) {
 		err = fault.New(fault.CodeOf(err), "%w", err).WithAdvice("%s", r.restored[key])
 	}

@@ -73,6 +73,17 @@ func (r *Runner) verifyOrRollBackGroup(ctx context.Context, ordinals roster.Ordi
 	if err != nil {
 		return err
 	}
+	if retried := decided.nodesWith(transition.Retry); len(retried) > 0 { // a key change has only one node
+		if err := r.retryWithRestoredConfigMaps(ctx, nodeStates, retried[0], decided[retried[0]].RestoredConfigMaps); err != nil {
+			return r.withRestoredConfigMaps(err)
+		}
+		return r.withRestoredConfigMaps(r.verifyOrRollBackGroup(ctx, retried, nil))
+	}
+	return r.rollBackOrStall(ctx, nodeStates, decided, proof, moreRestarts != nil)
+}
+
+// rollBackOrStall carries out the endings of unproven restarts. halted is true if the batch began on a halted chain.
+func (r *Runner) rollBackOrStall(ctx context.Context, nodeStates *workload.NodeStates, decided endings, proof Proof, halted bool) error {
 	cause := proof.Err
 	if toRevert, err := r.recordEndings(ctx, nodeStates, decided, proof.Result); err != nil {
 		return err
@@ -80,7 +91,11 @@ func (r *Runner) verifyOrRollBackGroup(ctx context.Context, ordinals roster.Ordi
 		cause = r.rollBack(ctx, nodeStates, toRevert, cause)
 	}
 	if stalled := decided.nodesWith(transition.Stall); len(stalled) > 0 && ctx.Err() == nil {
-		return step.NeedsUser(stalled, r.describeStall(ctx, stalled, proof.Result, cause, moreRestarts != nil))
+		stall := r.describeStall(ctx, stalled, proof.Result, cause, halted)
+		if err := r.endTrialOfEdits(ctx, nodeStates, stalled); err != nil {
+			return err
+		}
+		return step.NeedsUser(stalled, stall)
 	}
 	return cause
 }
@@ -138,6 +153,7 @@ func (r *Runner) addRevisionEvidence(ctx context.Context, nodeStates *workload.N
 	if !transition.TestsNewRevision(record) {
 		return ""
 	}
+	evidence.IsBelowAppliedUpgrade = r.isBelowAppliedUpgrade(nodeStates.ByOrdinal[ordinal].Pod)
 	evidence.IsRevisionCleared = r.onlyChangesWorkingHaltHeight(ctx, nodeStates, ordinal)
 	if evidence.IsRevisionCleared {
 		return ""

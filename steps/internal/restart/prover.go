@@ -464,13 +464,16 @@ func (p *prover) describePodErrors() string {
 func (p *prover) checkCrashes(ctx context.Context, nodeStates *workload.NodeStates) error {
 	for _, ordinal := range p.unprovenNodes {
 		record, timeout := p.PendingTransition(ordinal), p.Timeouts.TroubleAfter
-		if !transition.TraitsOf(record).IsRestartOrRollback() || gate.OldPodStillExists(nodeStates.ByOrdinal[ordinal], record) || p.noBlocksVisible {
+		kind := transition.TraitsOf(record)
+		if !kind.IsRestartOrRollback() && !kind.ChangesKey || gate.OldPodStillExists(nodeStates.ByOrdinal[ordinal], record) || p.noBlocksVisible {
 			continue
 		}
-		if transition.TraitsOf(record).IsRollback {
+		if kind.IsRollback {
 			timeout = 0
 		}
-		if err := p.CheckCrashLoop(ctx, nodeStates.ByOrdinal[ordinal].Pod, timeout); err != nil {
+		// A key change gains from an early end only if it can undo an edit.
+		err := p.CheckCrashLoop(ctx, nodeStates.ByOrdinal[ordinal].Pod, timeout)
+		if err != nil && (!kind.ChangesKey || p.hasRestorableEdit(ctx, nodeStates, ordinal)) {
 			return err
 		}
 	}

@@ -123,6 +123,16 @@ func (r *Runner) lagsBehindUpgrade(nodeState workload.NodeState) bool {
 	return rollout.UpgradeThatOutdatesPod(r.session.Network, nodeState) != nil && HasExitedForUpgrade(nodeState.Pod, r.session.Network.Spec.Upgrades)
 }
 
+// isBelowAppliedUpgrade reports whether a node has exited because it has the binary of an upgrade that the chain has passed, but its data has not.
+func (r *Runner) isBelowAppliedUpgrade(pod *corev1.Pod) bool {
+	exit := workload.LastExit(pod)
+	if exit == nil {
+		return false
+	}
+	message := nodelog.LastMessage(exit.Message, nodelog.BinaryTooNew)
+	return message.Kind == nodelog.BinaryTooNew && network.UpgradeRecord(r.session.Network, message.Upgrade) != nil
+}
+
 // CheckNoUpgradeMissed returns an error if the rest of the chain has applied an upgrade while a validator was
 // restarting, and the validator's node has stopped at that upgrade. Only the upgrade operation can give the node the
 // new binary, and that operation needs the lock.

@@ -58,9 +58,11 @@ func Check(ctx context.Context, session *step.Session, snapshot *census.Census) 
 	if err != nil {
 		return result, err
 	}
-	if snapshot != nil {
+	switch {
+	case observed != nil && observed.haveNodesExited():
+	case snapshot != nil:
 		timeLeft = plan.TimeUntilHeight(planned.Height, snapshot.Height, snapshot.BlockInterval)
-	} else if observed.Head > 0 {
+	case observed.Head > 0:
 		timeLeft = plan.TimeUntilHeight(planned.Height, observed.Head, chain.QueryBlockInterval(ctx, session.Adapter, observed.HeadEndpoint, observed.Head))
 		result.NodesBelowHeight = observed.isBelowPlannedHeight()
 	}
@@ -90,6 +92,9 @@ func Check(ctx context.Context, session *step.Session, snapshot *census.Census) 
 	}
 	return result, RecordUnprepared(ctx, session, reason, message)
 }
+
+// haveNodesExited reports whether the chain is at the planned height, at which nodes have exited. A node that still responds has fallen behind.
+func (obs *Observation) haveNodesExited() bool { return obs.Head == 0 && obs.Planned.Height > 0 }
 
 // isBelowPlannedHeight reports whether the network's own nodes have yet to reach the last block before the planned upgrade.
 func (obs *Observation) isBelowPlannedHeight() bool {

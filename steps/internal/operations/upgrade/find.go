@@ -226,6 +226,9 @@ func draftFrom(ctx context.Context, session *step.Session, observed *Observation
 		return nil, err
 	}
 	snapshot.NodeStates = observed.NodeStates
+	if observed.haveNodesExited() {
+		snapshot.Height = max(snapshot.Height, observed.Planned.Height)
+	}
 	upgradePlan, err := plan.MakeUpgrade(snapshot, scope, next.Upgrade, next.alreadyStarted, image)
 	if err == nil && !observed.hasPodToDowngrade(ctx, next.Name, snapshot) {
 		err = requireAnyPodReplaceable(ctx, session, observed.NodeStates, upgradePlan)
