@@ -173,6 +173,19 @@ func (c *Census) WithConfirmedPower() *Census {
 	return &confirmed
 }
 
+// LatestCommitHasQuorumWithout reports whether the other signers of the latest commit have a quorum. Just after a halt, the live
+// power still includes the signers of earlier commits, whose stop may have caused that halt.
+func (c *Census) LatestCommitHasQuorumWithout(address string) bool {
+	others := c.Power
+	others.Live = 0
+	for _, member := range c.ConsensusSet.Members {
+		if member.Address != address && c.SigningStreak(member.Address) > 0 {
+			others.Live += member.Power
+		}
+	}
+	return others.HasQuorum()
+}
+
 // needsHistory reports whether late votes could explain the gaps in the last commits. Older commits are then needed
 // to decide. If restarts explain all gaps, no older commits are read.
 func (col *Collector) needsHistory(census *Census) bool {

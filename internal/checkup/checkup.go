@@ -19,6 +19,8 @@ type Snapshot struct {
 	restartcheck.Checker
 	// Desired are the validators that the network should have.
 	Desired roster.Ordinals
+	// InTransition are the nodes with an unfinished restart, key change or resync.
+	InTransition roster.Ordinals
 	// Census is nil if the chain was not queried, or has not responded.
 	Census *census.Census
 	// EditedSettings are the ConfigMaps that have changed since their nodes started.

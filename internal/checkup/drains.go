@@ -5,7 +5,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
@@ -17,7 +16,7 @@ func BlockedDrains(ctx context.Context, s Snapshot) []diag.Finding {
 	return s.CheckBudgets(ctx, func(cluster string, coverage *pdb.Coverage) []diag.Finding {
 		set := pdb.ConsensusSet{PowerByPod: map[string]int64{}}
 		if s.Census != nil {
-			set.Total, set.IsSettled = s.Census.Power.Total, !hasWorkInProgress(s.Network.Status)
+			set.Total, set.IsSettled = s.Census.Power.Total, s.Network.Status.LockHolder == "" && len(s.InTransition) == 0
 			for _, node := range s.Census.AllNodes() {
 				set.IsSettled = set.IsSettled && (node.SetEntry == nil || s.Census.IsAvailable(node))
 				if node.Pod != nil && s.NodeStates.Layout.Cluster(node.Ordinal) == cluster {
@@ -27,12 +26,6 @@ func BlockedDrains(ctx context.Context, s Snapshot) []diag.Finding {
 		}
 		return coverage.Blocks(ctx, set, s.Now)
 	})
-}
-
-func hasWorkInProgress(status v1alpha1.ValidatorNetworkStatus) bool {
-	return status.LockHolder != "" ||
-		slices.ContainsFunc(status.Roster, func(entry v1alpha1.RosterEntry) bool { return entry.Transition != nil || len(entry.FurtherNodes) > 0 }) ||
-		slices.ContainsFunc(status.Followers, func(follower v1alpha1.FollowerStatus) bool { return follower.Transition != nil })
 }
 
 // CheckBudgets calls check for each readable cluster of the network.

@@ -71,7 +71,8 @@ func (view statusView) readBlockedDrains(ctx context.Context, checker restartche
 	ctx, cancel := context.WithTimeout(ctx, live.Timeout)
 	defer cancel()
 	checker.Network = view.Network
-	for _, f := range diag.AtLeast(diag.Warning, checkup.Snapshot{Checker: checker, Census: view.census}.Run(ctx, checkup.BlockedDrains)) {
+	snapshot := checkup.Snapshot{Checker: checker, Census: view.census, InTransition: network.NodesInTransition(view.Network)}
+	for _, f := range diag.AtLeast(diag.Warning, snapshot.Run(ctx, checkup.BlockedDrains)) {
 		if f.Check != diag.UntriedChange || len(view.StaleSettings) == 0 {
 			blocks = append(blocks, blockedDrain{view.caller.Render(f.Text()), view.caller.Render(f.FullAdvice())})
 		}

@@ -83,6 +83,7 @@ func (e *examination) checkWorkloads(ctx context.Context) {
 	e.workloads, e.layout = listed, listed.Layout // this layout also has the pods that label selectors have matched
 	e.snapshot = checkup.Snapshot{
 		Checker: e.session.RestartChecker(listed), Desired: e.desiredOrdinals(), Explainer: &workload.Explainer{Clients: e.session.Clients},
+		InTransition: network.NodesInTransition(e.network),
 	}
 	e.snapshot.EditedSettings = e.snapshot.StaleSettings(ctx)
 	var problems []string

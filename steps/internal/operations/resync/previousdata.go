@@ -8,8 +8,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
-	"github.com/rollcall-dev/rollcall/internal/census"
-	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 	"github.com/rollcall-dev/rollcall/internal/operation"
@@ -150,7 +148,7 @@ func (r *jobReplacer) checkSafeToDiscard(ctx context.Context, newDataWorks bool)
 		return errors.Join(errors.New("the chain's pace is unknown"), err)
 	}
 	// The new data may have ended a halt, and the stop was only allowed because the node did not vote.
-	if !r.IsChainPauseAccepted(r.ordinal) && !othersHaveQuorum(observed, r.ordinal) {
+	if !r.IsChainPauseAccepted(r.ordinal) && !observed.LatestCommitHasQuorumWithout(observed.Get(r.ordinal).Identity.Address) {
 		return errors.New("another restart could halt the chain")
 	}
 	const restartsNeeded = 3 // one restart's time for the pod, one for the Job, and one as a margin
@@ -161,17 +159,6 @@ func (r *jobReplacer) checkSafeToDiscard(ctx context.Context, newDataWorks bool)
 		return errors.New("another restart could get the validator jailed")
 	}
 	return nil
-}
-
-// othersHaveQuorum reports whether the validators that have signed the latest commit have a quorum without a node.
-func othersHaveQuorum(observed *census.Census, ordinal int) bool {
-	others := quorum.Power{Total: observed.Power.Total}
-	for _, member := range observed.ConsensusSet.Members {
-		if member.Address != observed.Get(ordinal).Identity.Address && observed.SigningStreak(member.Address) > 0 {
-			others.Live += member.Power
-		}
-	}
-	return others.HasQuorum()
 }
 
 // warnOfKeptData reports previous data that the resync has not deleted.
