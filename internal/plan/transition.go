@@ -64,8 +64,8 @@ func CanResumeTransition(observed *census.Census, ordinal int, pending *v1alpha1
 		return true // the recovery stalled during a halt, and that halt is over
 	case pending.Kind == v1alpha1.TransitionRotate && observed.SigningStreak(pending.ToKey) > 0:
 		return true
-	case transition.TriesEdits(pending) && workload.LastExit(state.Pod) != nil && string(state.Pod.UID) != pending.Pod:
-		return true // the pod has started only after the stall, and the edit can still be undone
+	case hasFailedWithEditSinceStall(state, pending):
+		return true // the edit can still be undone
 	case !workload.IsReady(state.Pod) || string(state.Pod.UID) == pending.Pod:
 		return false
 	case validator.SetEntry != nil:
@@ -73,6 +73,11 @@ func CanResumeTransition(observed *census.Census, ordinal int, pending *v1alpha1
 	}
 	synced, _ := observed.IsSynced(validator)
 	return synced
+}
+
+// hasFailedWithEditSinceStall reports whether the new pod of a restart has started only after the stall, and has exited with an edited ConfigMap.
+func hasFailedWithEditSinceStall(state workload.NodeState, pending *v1alpha1.Transition) bool {
+	return transition.TriesEdits(pending) && workload.LastExit(state.Pod) != nil && string(state.Pod.UID) != pending.Pod
 }
 
 // KeyChanged reports whether a validator's entry in status.roster already has the key and the signer that a rotation or

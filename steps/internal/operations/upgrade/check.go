@@ -40,7 +40,6 @@ func Check(ctx context.Context, session *step.Session, snapshot *census.Census) 
 	proposals := readOpenProposals(ctx, session, snapshot)
 	var observed *Observation
 	var planned chain.Upgrade
-	var timeLeft time.Duration
 	chainRuns := snapshot != nil && len(snapshot.SyncedNodes()) > 0 && !snapshot.IsHalted()
 	switch {
 	case chainRuns && !IsIncomplete(session.Network, snapshot.NodeStates): // the usual case costs one query
@@ -58,14 +57,8 @@ func Check(ctx context.Context, session *step.Session, snapshot *census.Census) 
 	if err != nil {
 		return result, err
 	}
-	switch {
-	case observed != nil && observed.haveNodesExited():
-	case snapshot != nil:
-		timeLeft = plan.TimeUntilHeight(planned.Height, snapshot.Height, snapshot.BlockInterval)
-	case observed.Head > 0:
-		timeLeft = plan.TimeUntilHeight(planned.Height, observed.Head, chain.QueryBlockInterval(ctx, session.Adapter, observed.HeadEndpoint, observed.Head))
-		result.NodesBelowHeight = observed.isBelowPlannedHeight()
-	}
+	timeLeft := timeUntil(ctx, session, planned.Height, snapshot, observed)
+	result.NodesBelowHeight = snapshot == nil && observed.Head > 0 && observed.isBelowPlannedHeight()
 	if observed != nil && IsIncomplete(session.Network, observed.NodeStates) {
 		result.StartedName = Describe(session.Network.Status.Upgrades[0].Name, session.Network.Status.Upgrades[0].Height)
 		result.RemainingWork, result.CanProgress = observed.RemainingWork(ctx, snapshot)
@@ -91,6 +84,18 @@ func Check(ctx context.Context, session *step.Session, snapshot *census.Census) 
 		return result, nil // the state is unknown, so keep the condition
 	}
 	return result, RecordUnprepared(ctx, session, reason, message)
+}
+
+// timeUntil returns how long the chain needs to reach a height. Either snapshot or observed may be nil.
+func timeUntil(ctx context.Context, session *step.Session, height int64, snapshot *census.Census, observed *Observation) time.Duration {
+	switch {
+	case observed != nil && observed.haveNodesExited():
+	case snapshot != nil:
+		return plan.TimeUntilHeight(height, snapshot.Height, snapshot.BlockInterval)
+	case observed.Head > 0:
+		return plan.TimeUntilHeight(height, observed.Head, chain.QueryBlockInterval(ctx, session.Adapter, observed.HeadEndpoint, observed.Head))
+	}
+	return 0
 }
 
 // haveNodesExited reports whether the chain is at the planned height, at which nodes have exited. A node that still responds has fallen behind.
