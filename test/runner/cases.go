@@ -36,7 +36,7 @@ func cases() []testCase {
 		{name: "steps-quick", tier: change, setup: servers, flags: "-parallel 2 -timeout 20m",
 			tests: selection{packages: steps, tags: "integration", skip: landingSteps + "|" + gateSteps}},
 
-		// The landing: 50 minutes on two cores with empty caches. Tests on API servers and chains mostly
+		// The landing: 60 minutes on two cores with empty caches. Tests on API servers and chains mostly
 		// wait, but need the processor at once, so they run one case at a time.
 		{name: "prepare", tier: landing, always: true, script: "test/demo/demo.sh prepare"},
 		{name: "lint", tier: landing, beside: true, idle: true, script: "make --no-print-directory lint-static"},

@@ -104,6 +104,9 @@ func (w *world) perform(a history.Action) (j *job) {
 		w.tracef("> %s", a)
 		if act := topicActions[a.Kind]; act != nil {
 			act(w, a, v)
+			if !w.noTarget && !a.Kind.IsFault() && !runs {
+				w.count(editTable, string(a.Kind), occurred)
+			}
 			return
 		}
 		if a.Kind.IsFault() {
