@@ -103,14 +103,18 @@ func PendingUpgradeAdvice(vnet *v1alpha1.ValidatorNetwork, layout roster.Layout,
 		remedy.UseTemporaryKey.WithText("restore the temporary key in its Secret"), remedy.Upgrade())
 }
 
-// CheckPodTemplateBeforeStake returns an error for staking a validator whose pod has a revision with which another
-// validator has failed to sign. It allows that revision if a validator in the consensus set signs with it now. It also
-// returns an error if the pod has the image of a future upgrade.
+// CheckPodTemplateBeforeStake returns an error for staking or unjailing a validator whose pod has a failed revision, or the
+// image of a future upgrade.
 func CheckPodTemplateBeforeStake(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, validator census.Validator) error {
 	if err := checkImageBeforeStake(vnet, observed, validator); err != nil {
 		return err
 	}
-	revision := observed.NodeStates.ByOrdinal[validator.Ordinal].PodRevision
+	return checkRevisionBeforeJoin(vnet, observed, validator)
+}
+
+// checkRevisionBeforeJoin refuses a revision with which a validator has failed to sign, unless a member of the consensus set signs with it now.
+func checkRevisionBeforeJoin(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, validator census.Validator) error {
+	revision, isJailed := observed.NodeStates.ByOrdinal[validator.Ordinal].PodRevision, validator.StakingRecord.Status == chain.Jailed
 	// anyMemberSignsWith works only in a shared StatefulSet. With a StatefulSet for each validator, the same edit of the pod
 	// templates gives every validator a different revision, so no other validator ever has this revision. In that
 	// layout, the edit counts as failed while any member of the consensus set still has an undeployed template that is
@@ -121,12 +125,15 @@ func CheckPodTemplateBeforeStake(vnet *v1alpha1.ValidatorNetwork, observed *cens
 	}
 	knownToWork := anyMemberSignsWith(observed, revision) ||
 		observed.NodeStates.SharedStatefulSet == nil && !slices.ContainsFunc(observed.Validators, hasFailedTemplate)
-	if validator.IsStaked() || knownToWork || !network.IsRevisionFailed(vnet, revision) {
+	if validator.IsStaked() && !isJailed || knownToWork || !network.IsRevisionFailed(vnet, revision) {
 		return nil
 	}
-	return fault.New(fault.Refused, "%s is not staked, because another validator did not sign with its pod template",
-		observed.DisplayName(validator.Ordinal)).
-		WithAdvice("%s, and deploy it before you repeat this command: %s", remedy.FixTemplate.WithText("fix or revert the pod template"), remedy.Roll())
+	refusal, deploy := "is not staked, because another validator", remedy.Roll()
+	if isJailed { // without it, the others may have no margin for their restarts
+		refusal, deploy = "is not unjailed, because a validator", remedy.Roll(observed.NodeStates.Layout.Name(validator.Ordinal))
+	}
+	return fault.New(fault.Refused, "%s %s did not sign with its pod template", observed.DisplayName(validator.Ordinal), refusal).
+		WithAdvice("%s, and deploy it before you repeat this command: %s", remedy.FixTemplate.WithText("fix or revert the pod template"), deploy)
 }
 
 // checkImageBeforeStake returns an error if a joining validator's pod has the image of a future upgrade, and the members

@@ -172,13 +172,16 @@ func isTemplateSuspectedOfJailing(vnet *v1alpha1.ValidatorNetwork, observed *cen
 }
 
 // CheckUnjailNeedsNoRoll refuses to unjail a validator whose pod template may keep it from signing, because another
-// jailing would slash the stake again. It refuses a template that is suspected of the jailing. If a newer template
-// exists, it also refuses a template that is known to fail, and a pod that has already failed to sign.
+// jailing would slash the stake again. It refuses a template that has failed, or is suspected of the jailing. If a newer
+// template exists, it also refuses a pod that has already failed to sign.
 func CheckUnjailNeedsNoRoll(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, validator *census.Validator) error {
 	state := observed.NodeStates.ByOrdinal[validator.Ordinal]
 	if state.IsOutdated && network.IsRevisionFailed(vnet, state.PodRevision) {
 		return fault.New(fault.Refused, "the pod of %s has a pod template with which a validator did not sign", observed.DisplayName(validator.Ordinal)).
 			WithAdvice("deploy the current template first: %s", remedy.Roll(observed.NodeStates.Layout.Name(validator.Ordinal)))
+	}
+	if err := checkRevisionBeforeJoin(vnet, observed, *validator); err != nil {
+		return err
 	}
 	if isTemplateSuspectedOfJailing(vnet, observed, validator) {
 		return fault.New(fault.Refused, "%s is not unjailed, because no validator has been seen to sign with its pod template",
