@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
 # Runs the simulator (see doc.go). It needs neither a cluster nor root.
 #
-#   run.sh            ci with twice as many random histories, and all pairs of operations
-#   run.sh ci         the scenarios, 100 histories whose seed chooses the network, 20 of each family, and a sample of the pairs
+#   run.sh            ci with all pairs of operations
+#   run.sh ci         the scenarios, 200 histories whose seed chooses the network, 40 of each family, and a sample of the pairs
 #   run.sh search     new seeds for MINUTES (default 20); it reports violations, and does not fail for them
 #   run.sh delays     each stored history with SEEDS (default 5) other seeds, for other delays; it reports as search does
-#   run.sh sample     every 15th scenario and seed of run.sh
+#   run.sh sample     every 15th scenario and seed of ci
 #   run.sh controls   disables each safety guard in turn; the simulator must notice (GUARDS=a,b: only these)
 #   run.sh bench      the time of the default suites against their target
 #
@@ -149,7 +149,7 @@ all)
 ci)
 	check_simulator -seeds=10 & # alone, it would use only one core
 	checks=$! code=0
-	sharded 'Scenarios|RandomHistories|Families|Pairs' -seeds=100 -sample=23 || code=$?
+	sharded 'Scenarios|RandomHistories|Families|Pairs' -seeds=200 -sample=23 || code=$?
 	wait "$checks"
 	[[ $code == 0 ]] || exit "$code"
 	quietly statistics -complete
