@@ -51,8 +51,8 @@ func (l *Lock) requirementsFor(ctx context.Context, readings []lockReading) (req
 				WithAdvice("update spec.clusters to the newer member list")
 		case spec.FoundingGeneration > l.generation:
 			return required, fault.New(fault.Config,
-				"acquire lock %s: generation %d of the member list is being introduced in cluster %s, but this run's list (%s) is generation %d",
-				l.name, spec.FoundingGeneration, reading.cluster.name, cmp.Or(strings.Join(l.memberNames, ", "), "single cluster"), l.generation).
+				"acquire lock %s: generation %d of the member list is being introduced%s, but this run's list (%s) is generation %d",
+				l.name, spec.FoundingGeneration, reading.cluster.clusterSuffix(), cmp.Or(strings.Join(l.memberNames, ", "), "single cluster"), l.generation).
 				WithAdvice("update spec.clusters to the newer member list")
 		case spec.Generation == l.generation && !slices.Equal(spec.Members, l.memberNames):
 			return required, fault.New(fault.Config, "acquire lock %s: this run's member list (%s) differs from the list in cluster %s for generation %d (%s)",

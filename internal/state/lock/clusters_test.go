@@ -38,8 +38,17 @@ func newFleet(t *testing.T, n int) fleet {
 func founded(t *testing.T, n int, edit ...func(*lock.Options)) fleet {
 	f := newFleet(t, n)
 	founder, _ := f.run(t, "founder", edit...)
-	require.NoError(t, founder.acquire(t).Release(t.Context()))
+	require.NoError(t, f.found(t, founder).Release(t.Context()))
 	return f
+}
+
+// found acquires the lock with a new member list, and waits until every cluster of that list records it. Acquire
+// returns once a majority does. Until the others follow, they describe the list as being introduced.
+func (f fleet) found(t *testing.T, founder run) *lock.Hold {
+	t.Helper()
+	h := founder.acquire(t)
+	f.eventually(t, func(s v1alpha1.DeploymentLockSpec) bool { return s.FoundingGeneration == 0 }, founder.members...)
+	return h
 }
 
 // nets are the networks of one run to each cluster.
@@ -224,7 +233,7 @@ func TestTwoMemberListsNeverBothHaveAMajority(t *testing.T) {
 	setup := func(t *testing.T) (fleet, *lock.Hold) {
 		f := newFleet(t, 5)
 		old, _ := f.run(t, "old", list(1, "a", "b", "c"))
-		return f, old.acquire(t)
+		return f, f.found(t, old)
 	}
 
 	t.Run("the new list waits for the holder of the old one", func(t *testing.T) {
@@ -235,7 +244,7 @@ func TestTwoMemberListsNeverBothHaveAMajority(t *testing.T) {
 		_, err := next.Acquire(t.Context(), 0)
 		requireCode(t, fault.LockBusy, err, "old@")
 		require.NoError(t, h.Release(t.Context()))
-		n := next.acquire(t)
+		n := f.found(t, next)
 		require.Greater(t, n.Token(), h.Token())
 
 		late, _ := f.run(t, "late", list(1, "a", "b", "c"))
@@ -332,7 +341,7 @@ func TestTwoMemberListsNeverBothHaveAMajority(t *testing.T) {
 		_, err := next.Acquire(t.Context(), 0)
 		requireCode(t, fault.Config, err, "c")
 		_, err = single.Acquire(t.Context(), 0)
-		requireCode(t, fault.Config, err, "generation 1 of the member list is being introduced", "single cluster")
+		requireCode(t, fault.Config, err, "generation 1 of the member list is being introduced, but", "single cluster")
 		net.set(nil, "c")
 		require.NoError(t, next.acquire(t).Release(t.Context()))
 	})

@@ -8,8 +8,10 @@ import (
 	"flag"
 	"fmt"
 	"log/slog"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -68,8 +70,9 @@ func (s site) get(t *testing.T) *v1alpha1.DeploymentLock {
 // run is one run's view of the lock.
 type run struct {
 	*lock.Lock
-	net *locktest.FaultyTransport
-	log *logBuffer
+	net     *locktest.FaultyTransport
+	log     *logBuffer
+	members []string // the member clusters
 }
 
 func (s site) run(t *testing.T, uid string, edit ...func(*lock.Options)) run {
@@ -89,7 +92,10 @@ func (s site) run(t *testing.T, uid string, edit ...func(*lock.Options)) run {
 	}
 	l, err := lock.New(o)
 	require.NoError(t, err)
-	return run{Lock: l, net: n, log: log}
+	if len(o.Names) == 0 {
+		o.Names = slices.Collect(maps.Keys(o.Members))
+	}
+	return run{Lock: l, net: n, log: log, members: o.Names}
 }
 
 func (r run) acquire(t *testing.T) *lock.Hold {
