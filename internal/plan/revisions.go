@@ -113,8 +113,13 @@ func CheckPodTemplateBeforeStake(vnet *v1alpha1.ValidatorNetwork, observed *cens
 }
 
 // checkRevisionBeforeJoin refuses a revision with which a validator has failed to sign, unless a member of the consensus set signs with it now.
+// A jailed validator that can get a newer template has no such exception.
 func checkRevisionBeforeJoin(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, validator census.Validator) error {
 	revision, isJailed := observed.NodeStates.ByOrdinal[validator.Ordinal].PodRevision, validator.StakingRecord.Status == chain.Jailed
+	if isJailed && observed.NodeStates.ByOrdinal[validator.Ordinal].IsOutdated && network.IsRevisionFailed(vnet, revision) {
+		return fault.New(fault.Refused, "the pod of %s has a pod template with which a validator did not sign", observed.DisplayName(validator.Ordinal)).
+			WithAdvice("deploy the current template first: %s", remedy.Roll(observed.NodeStates.Layout.Name(validator.Ordinal)))
+	}
 	// anyMemberSignsWith works only in a shared StatefulSet. With a StatefulSet for each validator, the same edit of the pod
 	// templates gives every validator a different revision, so no other validator ever has this revision. In that
 	// layout, the edit counts as failed while any member of the consensus set still has an undeployed template that is

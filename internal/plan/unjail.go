@@ -176,10 +176,6 @@ func isTemplateSuspectedOfJailing(vnet *v1alpha1.ValidatorNetwork, observed *cen
 // template exists, it also refuses a pod that has already failed to sign.
 func CheckUnjailNeedsNoRoll(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, validator *census.Validator) error {
 	state := observed.NodeStates.ByOrdinal[validator.Ordinal]
-	if state.IsOutdated && network.IsRevisionFailed(vnet, state.PodRevision) {
-		return fault.New(fault.Refused, "the pod of %s has a pod template with which a validator did not sign", observed.DisplayName(validator.Ordinal)).
-			WithAdvice("deploy the current template first: %s", remedy.Roll(observed.NodeStates.Layout.Name(validator.Ordinal)))
-	}
 	if err := checkRevisionBeforeJoin(vnet, observed, *validator); err != nil {
 		return err
 	}

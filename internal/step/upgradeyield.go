@@ -8,7 +8,6 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
@@ -49,7 +48,7 @@ func (s *Session) yieldToUpgrade(ctx context.Context) (_ context.Context, stop f
 			case <-time.After(upgradeCheckInterval):
 				// A failed request is no reason to stop the run; the next check repeats it.
 				if n, err := store.Get(ctx); err == nil && len(rollout.FutureUpgrades(n)) > 0 {
-					if upgrade, due := dueUpgrade(ctx, adapter, n); due && willHalt(ctx, clients, n, upgrade) && !restoresPods(ctx, clients, n, op) {
+					if upgrade, due := dueUpgrade(ctx, adapter, n); due && needsLock(ctx, workload.NewAllowingUnreadable(clients, n).List, n, op, upgrade) {
 						cancel(fault.New(fault.Refused, "the run stops and releases the lock, because upgrade %q is due at height %d",
 							upgrade.Name, upgrade.Height).
 							WithAdvice("%s after the upgrade; otherwise %s then",
@@ -65,42 +64,48 @@ func (s *Session) yieldToUpgrade(ctx context.Context) (_ context.Context, stop f
 	}
 }
 
-// willHalt reports whether chain nodes will halt for an upgrade. An upgrade through governance always halts them. An
-// upgrade with a halt height halts them only if some pod has that height configured.
-func willHalt(ctx context.Context, clients *kube.Clients, n *v1alpha1.ValidatorNetwork, upgrade chain.Upgrade) bool {
-	height := network.UpgradeEntry(n, upgrade.Name).HaltHeight
-	if height == 0 {
-		return true
-	}
-	nodeStates, err := workload.NewAllowingUnreadable(clients, n).List(ctx)
+// needsLock reports whether a run must give way to a due upgrade.
+func needsLock(
+	ctx context.Context, list func(context.Context) (*workload.NodeStates, error), n *v1alpha1.ValidatorNetwork, op operation.Operation, upgrade nearUpgrade,
+) bool {
+	haltHeight := network.UpgradeEntry(n, upgrade.Name).HaltHeight
+	nodeStates, err := list(ctx)
 	if err != nil {
-		return false
+		return haltHeight == 0
 	}
+	return willHalt(nodeStates, haltHeight) && (!upgrade.isReached || !restoresPods(n, nodeStates, op))
+}
+
+// willHalt reports whether chain nodes will halt for an upgrade. An upgrade through governance has no halt height, and always halts
+// them. Any other upgrade halts them only if some pod has its height configured.
+func willHalt(nodeStates *workload.NodeStates, haltHeight int64) bool {
 	for _, pod := range nodeStates.Pods() {
-		if workload.HaltHeight(workload.NodeContainer(pod)) == height {
+		if workload.HaltHeight(workload.NodeContainer(pod)) == haltHeight {
 			return true
 		}
 	}
-	return false
+	return haltHeight == 0
 }
 
-// restoresPods reports whether the run has yet to start members that were scaled away. The upgrade may need them for a quorum.
-func restoresPods(ctx context.Context, clients *kube.Clients, n *v1alpha1.ValidatorNetwork, op operation.Operation) bool {
+// restoresPods reports whether the run has yet to start members that were scaled away. The halted chain may need them for a quorum.
+func restoresPods(n *v1alpha1.ValidatorNetwork, nodeStates *workload.NodeStates, op operation.Operation) bool {
 	if !op.OnlyStakes() || n.Status.LastOperation == nil {
 		return false
 	}
 	desired, err := roster.LayoutOf(n).ValidatorsForCount(int(n.Status.LastOperation.Validators))
-	if err != nil {
-		return false
-	}
-	nodeStates, err := workload.NewAllowingUnreadable(clients, n).List(ctx)
 	return err == nil && len(plan.MissingDesiredPods(n, nodeStates, desired)) > 0
+}
+
+// nearUpgrade is an upgrade, and whether the chain has halted for it.
+type nearUpgrade struct {
+	chain.Upgrade
+	isReached bool
 }
 
 // dueUpgrade returns the upgrade of spec.upgrades that the chain has reached, or will reach within upgradeLeadTime. An
 // upgrade is not due if the chain has halted before the upgrade's height. The current run might be fixing that halt,
 // and the chain cannot reach the upgrade until the halt is fixed, so the run keeps the lock.
-func dueUpgrade(ctx context.Context, chainAdapter chain.Adapter, n *v1alpha1.ValidatorNetwork) (upgrade chain.Upgrade, due bool) {
+func dueUpgrade(ctx context.Context, chainAdapter chain.Adapter, n *v1alpha1.ValidatorNetwork) (upgrade nearUpgrade, due bool) {
 	upgrader, ok := chainAdapter.(chain.UpgradePlanReporter)
 	if !ok {
 		return upgrade, false
@@ -110,10 +115,10 @@ func dueUpgrade(ctx context.Context, chainAdapter chain.Adapter, n *v1alpha1.Val
 		if err != nil || node.CatchingUp {
 			continue
 		}
-		upgrade, _ = upgrader.PlannedUpgradeAt(ctx, endpoint) // ignore an error: a chain without x/upgrade can still have a halt height
+		upgrade.Upgrade, _ = upgrader.PlannedUpgradeAt(ctx, endpoint) // ignore an error: a chain without x/upgrade can still have a halt height
 		for _, entry := range rollout.FutureUpgrades(n) {
 			if entry.HaltHeight >= max(1, node.Height) && (upgrade.Height == 0 || entry.HaltHeight < upgrade.Height) {
-				upgrade = chain.Upgrade{Name: entry.Name, Height: entry.HaltHeight}
+				upgrade.Upgrade = chain.Upgrade{Name: entry.Name, Height: entry.HaltHeight}
 			}
 		}
 		if network.UpgradeEntry(n, upgrade.Name) == nil || network.UpgradeRecord(n, upgrade.Name) != nil {
@@ -121,7 +126,8 @@ func dueUpgrade(ctx context.Context, chainAdapter chain.Adapter, n *v1alpha1.Val
 		}
 		interval := chain.QueryBlockInterval(ctx, chainAdapter, endpoint, node.Height)
 		running := interval > 0 && time.Since(node.BlockTime) < census.CommitWindow*interval
-		return upgrade, node.Height >= upgrade.Height || running && time.Duration(upgrade.Height-node.Height)*interval <= upgradeLeadTime
+		upgrade.isReached = node.Height >= upgrade.Height
+		return upgrade, upgrade.isReached || running && time.Duration(upgrade.Height-node.Height)*interval <= upgradeLeadTime
 	}
 	return upgrade, false
 }

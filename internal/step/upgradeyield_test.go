@@ -10,6 +10,9 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // upgradingChain is at height 1000, and produces a block each second.
@@ -64,5 +67,31 @@ func TestARunYieldsToTheEarliestUpgradeWhenItIsNear(t *testing.T) {
 				require.Equal(t, c.want, u.Name, name)
 			}
 		})
+	}
+}
+
+func TestOnlyAHaltedChainLetsARunRestorePodsBeforeAnUpgrade(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		op                   operation.Name
+		pods                 int
+		isReached, mustYield bool
+	}{
+		"a member is missing at the height":     {operation.ScaleUp, 3, true, false},
+		"a member is missing before the height": {operation.ScaleUp, 3, false, true},
+		"every member has its pod":              {operation.ScaleUp, 4, true, true},
+		"the run starts no pod":                 {operation.ScaleDown, 3, true, true},
+	} {
+		n := &v1alpha1.ValidatorNetwork{}
+		n.Spec.Workload.StatefulSet, n.Spec.Upgrades = "validator", []v1alpha1.UpgradeSpec{{Name: "v2"}}
+		n.Status.LastOperation = &v1alpha1.Operation{Validators: 4}
+		states := &workload.NodeStates{Layout: roster.LayoutOf(n), ByOrdinal: map[int]workload.NodeState{}}
+		for ordinal := range 4 {
+			n.Status.Roster = append(n.Status.Roster, v1alpha1.RosterEntry{Ordinal: int32(ordinal), State: "Bonded", Power: 1})
+			states.ByOrdinal[ordinal] = workload.NodeState{ExpectsPod: ordinal < c.pods}
+		}
+		list := func(context.Context) (*workload.NodeStates, error) { return states, nil }
+		upgrade := nearUpgrade{chain.Upgrade{Name: "v2"}, c.isReached}
+		require.Equal(t, c.mustYield, needsLock(t.Context(), list, n, operation.Get(c.op), upgrade), name)
 	}
 }

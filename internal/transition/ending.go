@@ -42,7 +42,8 @@ const (
 	Complete
 	// Revert turns the transition into a rollback, or extends that rollback.
 	Revert
-	// Retry restores ConfigMaps, and replaces the pod again. It takes the place of Revert in a key change, which cannot be undone.
+	// Retry undoes the edits that the new pod got by accident, and replaces it again. It takes the place of Revert in a key change,
+	// which cannot be undone.
 	Retry
 	// Stall keeps the transition until a user acts.
 	Stall
@@ -58,6 +59,8 @@ type Evidence struct {
 	IsBelowAppliedUpgrade bool
 	// CanRunPreviousRevision is true if the node can return to the revision from before the restart.
 	CanRunPreviousRevision bool
+	// HasAccidentalRevision is true if the pod of a key change got a template that was edited meanwhile.
+	HasAccidentalRevision bool
 	// RestorableConfigMaps are the ConfigMaps whose edit the new pod has loaded, and that Rollcall can restore.
 	RestorableConfigMaps []string
 }
@@ -83,6 +86,21 @@ func EndingOf(t *v1alpha1.Transition, seen Evidence) Ending {
 		return Ending{Outcome: Stall}
 	case Unscheduled, NotStarted, Failed:
 	}
+	// The edit may be shared with other nodes, and nothing speaks against it before a container has started with it.
+	var failedEdits []string
+	if seen.Result == Failed {
+		failedEdits = seen.RestorableConfigMaps
+	}
+	if TraitsOf(t).ChangesKey {
+		if t.NoRollback || !seen.HasAccidentalRevision && len(failedEdits) == 0 {
+			return Ending{Outcome: Stall}
+		}
+		return Ending{Outcome: Retry, RevertsRevision: seen.HasAccidentalRevision, BlamesRevision: seen.HasAccidentalRevision, RestoredConfigMaps: failedEdits}
+	}
+	return endingOfFailedRestart(t, seen, failedEdits)
+}
+
+func endingOfFailedRestart(t *v1alpha1.Transition, seen Evidence, failedEdits []string) Ending {
 	triedRevision := TestsNewRevision(t) && !seen.IsRevisionCleared
 	// The revision of an unscheduled pod is not blamed. It is reverted only so that the pod works once it is scheduled.
 	ending := Ending{Outcome: Stall, BlamesRevision: triedRevision && seen.Result != Unscheduled && !seen.IsBelowAppliedUpgrade}
@@ -91,14 +109,10 @@ func EndingOf(t *v1alpha1.Transition, seen Evidence) Ending {
 		return ending
 	}
 	ending.RevertsRevision = triedRevision
-	// The edit may be shared with other nodes, and nothing speaks against it before a container has started with it.
-	if seen.Result == Failed && (TraitsOf(t).IsRestartOrRollback() || TraitsOf(t).ChangesKey) {
-		ending.RestoredConfigMaps = seen.RestorableConfigMaps
+	if TraitsOf(t).IsRestartOrRollback() {
+		ending.RestoredConfigMaps = failedEdits
 	}
-	switch {
-	case TraitsOf(t).ChangesKey && len(ending.RestoredConfigMaps) > 0:
-		ending.Outcome = Retry
-	case ending.RevertsRevision || len(ending.RestoredConfigMaps) > 0:
+	if ending.RevertsRevision || len(ending.RestoredConfigMaps) > 0 {
 		ending.Outcome = Revert
 	}
 	return ending

@@ -18,6 +18,7 @@ func TestHowARestartEnds(t *testing.T) {
 		rollback = v1alpha1.Transition{Kind: v1alpha1.TransitionRollback, FromRevision: "b", ToRevision: "a"}
 		resync   = v1alpha1.Transition{Kind: v1alpha1.TransitionResync, FromRevision: "a", ToRevision: "a"}
 		rotation = v1alpha1.Transition{Kind: v1alpha1.TransitionRotate, FromRevision: "a", ToRevision: "a"}
+		retried  = v1alpha1.Transition{Kind: v1alpha1.TransitionRotate, FromRevision: "a", ToRevision: "a", NoRollback: true}
 	)
 	everything := func(result Result) Evidence {
 		return Evidence{Result: result, CanRunPreviousRevision: true, RestorableConfigMaps: edit}
@@ -49,7 +50,12 @@ func TestHowARestartEnds(t *testing.T) {
 		"a key change loaded the edit":  {rotation, everything(Failed), Ending{Outcome: Retry, RestoredConfigMaps: edit}},
 		"a key change without an edit":  {rotation, Evidence{Result: Failed}, Ending{Outcome: Stall}},
 		"a key change has not started":  {rotation, everything(NotStarted), Ending{Outcome: Stall}},
-		"a resync undoes nothing":       {resync, everything(Failed), Ending{Outcome: Stall}},
+		"it got an edited template": {rotation, Evidence{Result: NotStarted, HasAccidentalRevision: true, RestorableConfigMaps: edit},
+			Ending{Outcome: Retry, RevertsRevision: true, BlamesRevision: true}},
+		"it got both edits": {rotation, Evidence{Result: Failed, HasAccidentalRevision: true, RestorableConfigMaps: edit},
+			Ending{Outcome: Retry, RevertsRevision: true, BlamesRevision: true, RestoredConfigMaps: edit}},
+		"it is retried only once": {retried, Evidence{Result: Failed, HasAccidentalRevision: true, RestorableConfigMaps: edit}, Ending{Outcome: Stall}},
+		"a resync undoes nothing": {resync, everything(Failed), Ending{Outcome: Stall}},
 	} {
 		require.Equal(t, c.want, EndingOf(&c.record, c.seen), name)
 	}

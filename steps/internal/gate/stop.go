@@ -86,6 +86,13 @@ func (g *Gate) Stop(ctx context.Context, request StopRequest) error {
 	return refused.Err()
 }
 
+// CheckStop returns the error with which Stop would refuse to delete the pod of a node's transition, apart from the quorum check.
+func (g *Gate) CheckStop(ctx context.Context, purpose precondition.Purpose, nodeStates *workload.NodeStates, ordinal int) error {
+	refused, stopper := Refusals{}, deleter{gate: g, nodeStates: nodeStates, purpose: purpose}
+	stopper.checkDeletions(ctx, stopper.pendingDeletions(roster.Ordinals{ordinal}), refused)
+	return refused[ordinal]
+}
+
 // checkAndStop stops those of the nodes that pass the checks, and adds the others to refused.
 func (g *Gate) checkAndStop(ctx context.Context, request StopRequest, nodes roster.Ordinals, refused Refusals) error {
 	nodeStates, err := g.nodeStatesFor(ctx, request)

@@ -1,6 +1,7 @@
 package restart
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -44,16 +45,31 @@ func (r *Runner) HasAccidentalRevision(ordinal int, nodeState workload.NodeState
 		!guardswitch.DisabledByTest("stray-revision")
 }
 
-// RestoreRevision replaces a pod that got an accidental revision, and does not sign, with a pod of the previous
-// revision. It sets NoRollback in the transition, so that this happens only once. The operation itself stays
-// unfinished.
+// RestoreRevision replaces a pod that got an accidental revision, and does not sign, with a pod of the previous revision.
 func (r *Runner) RestoreRevision(ctx context.Context, ordinal int) error {
+	return r.retry(ctx, ordinal, transition.Ending{Outcome: transition.Retry, RevertsRevision: true})
+}
+
+// retry undoes what an ending names, and replaces the pod. It sets NoRollback in the transition, so that this happens only once. The
+// operation itself stays unfinished.
+func (r *Runner) retry(ctx context.Context, ordinal int, ending transition.Ending) error {
+	if nodes := (roster.Ordinals{ordinal}); len(ending.RestoredConfigMaps) > 0 {
+		if err := r.EditTransitions(ctx, nodes, func(record *v1alpha1.Transition) { record.ConfigMaps = ending.RestoredConfigMaps }); err != nil {
+			return err
+		}
+		if err := r.restoreConfigMaps(ctx, nodes); err != nil {
+			return err
+		}
+	}
 	nodeStates, err := r.PauseRollouts(ctx)
 	if err != nil {
 		return err
 	}
 	nodeState := nodeStates.ByOrdinal[ordinal]
-	revision, err := r.restoreTemplate(ctx, nodeStates, ordinal, r.PendingTransition(ordinal).FromRevision)
+	revision := cmp.Or(nodeState.PodRevision, r.PendingTransition(ordinal).ToRevision)
+	if ending.RevertsRevision {
+		revision, err = r.restoreTemplate(ctx, nodeStates, ordinal, r.PendingTransition(ordinal).FromRevision)
+	}
 	if err == nil && nodeState.Pod != nil {
 		replacement := gate.PodDeletion{Ordinal: ordinal, Pod: nodeState.Pod, Revision: revision}
 		err = r.Stop(ctx, gate.StopRequest{Purpose: precondition.Rollback, Deletions: []gate.PodDeletion{replacement}, NodeStates: nodeStates})
@@ -61,13 +77,15 @@ func (r *Runner) RestoreRevision(ctx context.Context, ordinal int) error {
 	if err != nil {
 		return err
 	}
-	r.session.RecordEvent(ctx, network.EventWarning, v1alpha1.EventRevisionRestored,
-		remedy.New("%s was rolled back: its new pod got a pod template that was edited during the %s; deploy that template with: %s",
-			r.session.Layout.Name(ordinal), transition.TraitsOf(r.PendingTransition(ordinal)).Noun, remedy.Roll()).String())
+	if ending.RevertsRevision {
+		r.session.RecordEvent(ctx, network.EventWarning, v1alpha1.EventRevisionRestored,
+			remedy.New("%s was rolled back: its new pod got a pod template that was edited during the %s; deploy that template with: %s",
+				r.session.Layout.Name(ordinal), transition.TraitsOf(r.PendingTransition(ordinal)).Noun, remedy.Roll()).String())
+	}
 	return r.EditTransitions(ctx, roster.Ordinals{ordinal}, func(record *v1alpha1.Transition) {
-		record.ToRevision, record.NoRollback = revision, true
+		record.ToRevision, record.ConfigMaps, record.NoRollback = revision, nil, true
 		// JailHeight is the height at which the validator would be jailed, and so the deadline for undoing the
-		// operation. Now that the revision is restored, a key change has nothing left to undo, and needs no deadline. A
+		// operation. Now a key change has nothing left to undo, and needs no deadline. A
 		// resync keeps its deadline, because it can still restore the previous chain data.
 		if !transition.TraitsOf(record).ReplacesData {
 			record.JailHeight = 0

@@ -16,9 +16,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
-	"github.com/rollcall-dev/rollcall/internal/step/precondition"
 	"github.com/rollcall-dev/rollcall/internal/transition"
-	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
 // This file restores the edited ConfigMaps with which a node has failed, and reports that.
@@ -159,25 +157,6 @@ func (r *Runner) restoreConfigMap(ctx context.Context, keeper *configmaps.Keeper
 		r.session.Warn(notice)
 	}
 	return true, nil
-}
-
-// retryWithRestoredConfigMaps undoes the edits with which the pod of a key change has failed, and replaces that pod. It sets NoRollback,
-// so that this happens only once.
-func (r *Runner) retryWithRestoredConfigMaps(ctx context.Context, nodeStates *workload.NodeStates, ordinal int, names []string) error {
-	node, nodes := nodeStates.ByOrdinal[ordinal], roster.Ordinals{ordinal}
-	if err := r.EditTransitions(ctx, nodes, func(record *v1alpha1.Transition) { record.ConfigMaps = names }); err != nil {
-		return err
-	}
-	if err := r.restoreConfigMaps(ctx, nodes); err != nil {
-		return err
-	}
-	replacement := gate.PodDeletion{Ordinal: ordinal, Pod: node.Pod, Revision: node.PodRevision}
-	if err := r.Stop(ctx, gate.StopRequest{Purpose: precondition.Rollback, Deletions: []gate.PodDeletion{replacement}}); err != nil {
-		return err
-	}
-	return r.EditTransitions(ctx, nodes, func(record *v1alpha1.Transition) {
-		record.Pod, record.ConfigMaps, record.NoRollback, record.JailHeight = string(node.Pod.UID), nil, true, 0
-	})
 }
 
 // withRestoredConfigMaps adds to an error which ConfigMaps the run has restored, and how to apply their edits again.

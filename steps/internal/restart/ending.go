@@ -59,22 +59,18 @@ func (r *Runner) verifyOrRollBackGroup(ctx context.Context, ordinals roster.Ordi
 			proof.Result = transition.Failed
 		}
 	}
-	if proof.Result == transition.Failed {
-		if restored, err := r.undoAccidentalRevision(ctx, proof.Unproven); err != nil {
-			return err
-		} else if restored {
-			return r.verifyOrRollBackGroup(ctx, proof.Unproven, nil)
-		}
-		if isUnscheduled {
-			proof.Result = transition.Unscheduled
-		}
+	if proof.Result == transition.Failed && isUnscheduled {
+		proof.Result = transition.Unscheduled
 	}
 	decided, nodeStates, err := r.decideEndings(ctx, &proof)
 	if err != nil {
 		return err
 	}
 	if retried := decided.nodesWith(transition.Retry); len(retried) > 0 { // a key change has only one node
-		if err := r.retryWithRestoredConfigMaps(ctx, nodeStates, retried[0], decided[retried[0]].RestoredConfigMaps); err != nil {
+		if err := r.recordFailure(ctx, nodeStates, decided); err != nil {
+			return err
+		}
+		if err := r.retry(ctx, retried[0], decided[retried[0]]); err != nil {
 			return r.withRestoredConfigMaps(err)
 		}
 		return r.withRestoredConfigMaps(r.verifyOrRollBackGroup(ctx, retried, nil))
@@ -151,6 +147,7 @@ func hasStartedSince(node workload.NodeState, record *v1alpha1.Transition) bool 
 func (r *Runner) addRevisionEvidence(ctx context.Context, nodeStates *workload.NodeStates, ordinal int, evidence *transition.Evidence) (obstacle string) {
 	record := r.PendingTransition(ordinal)
 	if !transition.TestsNewRevision(record) {
+		evidence.HasAccidentalRevision = transition.CanRollBack(record) && r.HasAccidentalRevision(ordinal, nodeStates.ByOrdinal[ordinal])
 		return ""
 	}
 	evidence.IsBelowAppliedUpgrade = r.isBelowAppliedUpgrade(nodeStates.ByOrdinal[ordinal].Pod)

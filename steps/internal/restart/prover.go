@@ -459,8 +459,8 @@ func (p *prover) describePodErrors() string {
 	return fault.JoinClauses(podErrors)
 }
 
-// checkCrashes returns an error if a restarted pod keeps crashing. A pod that was rolled back gets no grace period,
-// because the validator has already been down while the failed template was tried.
+// checkCrashes returns an error if a restarted pod keeps crashing. The pod of a rollback or a key change gets no grace period,
+// because its validator may have been down for long before.
 func (p *prover) checkCrashes(ctx context.Context, nodeStates *workload.NodeStates) error {
 	for _, ordinal := range p.unprovenNodes {
 		record, timeout := p.PendingTransition(ordinal), p.Timeouts.TroubleAfter
@@ -468,7 +468,7 @@ func (p *prover) checkCrashes(ctx context.Context, nodeStates *workload.NodeStat
 		if !kind.IsRestartOrRollback() && !kind.ChangesKey || gate.OldPodStillExists(nodeStates.ByOrdinal[ordinal], record) || p.noBlocksVisible {
 			continue
 		}
-		if kind.IsRollback {
+		if kind.IsRollback || kind.ChangesKey {
 			timeout = 0
 		}
 		// A key change gains from an early end only if it can undo an edit.

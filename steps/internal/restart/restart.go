@@ -110,23 +110,6 @@ func (r *Runner) mustContinueRollout(cause error) bool {
 		plan.PendingHaltHeight(r.session.Network, r.LastCensus, r.session.DesiredValidators).IsRemoval()
 }
 
-// undoAccidentalRevision gives a pod its previous revision again if it got an edited template by accident during a key
-// rotation or handover. Such a batch has only one validator.
-func (r *Runner) undoAccidentalRevision(ctx context.Context, failed roster.Ordinals) (restored bool, err error) {
-	ordinal := failed[0]
-	if record := r.PendingTransition(ordinal); !transition.TraitsOf(record).ChangesKey || !transition.CanRollBack(record) {
-		return false, nil
-	}
-	nodeStates, err := r.ListNodeStates(ctx)
-	if err != nil || !r.HasAccidentalRevision(ordinal, nodeStates.ByOrdinal[ordinal]) {
-		return false, err
-	}
-	if err := r.recordFailure(ctx, nodeStates, endings{ordinal: {BlamesRevision: true}}); err != nil {
-		return false, err
-	}
-	return true, r.RestoreRevision(ctx, ordinal)
-}
-
 // CompleteTransitions removes the transitions of proven nodes. batchSucceeded is false if another validator of the
 // batch has failed, or a node has rejected its settings. The revision is then marked as failed, so that the periodic
 // reconciliation does not roll it out.

@@ -91,3 +91,23 @@ func TestTheHintForANodeThatHasHaltedForAnUpgrade(t *testing.T) {
 	n.Status.Conditions[0].Status = metav1.ConditionFalse
 	require.NotContains(t, g.upgradeAdvice(unit).String(), "an obstacle")
 }
+
+func TestOnlyTheBinaryOfAStartedUpgradeIsExcusedForExitingTooEarly(t *testing.T) {
+	t.Parallel()
+	s := &step.Session{}
+	s.Network = &v1alpha1.ValidatorNetwork{}
+	s.Network.Spec.Upgrades = []v1alpha1.UpgradeSpec{{Name: "v2"}, {Name: "v3"}}
+	s.Network.Status.Upgrades = []v1alpha1.UpgradeStatus{{Name: "v2"}}
+	for message, want := range map[string]bool{
+		`BINARY UPDATED BEFORE TRIGGER! UPGRADE "v2"`: true,
+		`BINARY UPDATED BEFORE TRIGGER! UPGRADE "v3"`: false,
+		`BINARY UPDATED BEFORE TRIGGER!`:              false,
+		`UPGRADE "v2" NEEDED at height: 50`:           false,
+	} {
+		pod := &corev1.Pod{Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "node"}}}}
+		pod.Status.ContainerStatuses = []corev1.ContainerStatus{
+			{Name: "node", State: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: 1, Message: message}}},
+		}
+		require.Equal(t, want, (&Runner{session: s}).isBelowAppliedUpgrade(pod), message)
+	}
+}

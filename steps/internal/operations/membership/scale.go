@@ -267,6 +267,7 @@ func checkRecentVotes(
 	vnet *v1alpha1.ValidatorNetwork, observed *census.Census, starting []census.Validator, commits []chain.Commit, history pollHistory,
 ) (waitingFor string, err error) {
 	lastHeight := observed.Commits[len(observed.Commits)-1].Height
+	startsMember := slices.ContainsFunc(starting, func(validator census.Validator) bool { return validator.SetEntry != nil })
 	for _, validator := range starting {
 		displayName := observed.DisplayName(validator.Ordinal)
 		for _, commit := range slices.Backward(commits) {
@@ -274,18 +275,15 @@ func checkRecentVotes(
 				continue
 			}
 			switch podGoneHeight := history.podGoneHeights[validator.Ordinal]; {
-			case history.halted && observed.NodeStates.Layout.IsRetired(validator.Ordinal):
-				// The pod may start, although its validator was removed and has no stake. A StatefulSet cannot skip an
-				// ordinal, so the pods with higher ordinals can start only together with this pod, and the halted chain
-				// needs them.
+			case history.halted && startsMember:
+				// The pod may start, because no other process can sign on a halted chain. That includes a validator that has left the
+				// set, because the member that the chain needs starts together with it.
 			case validator.SetEntry == nil && commit.Height < removalHeight(vnet, observed.NodeStates.Layout.Name(validator.Ordinal)):
 				// A run has since proven that the key left the set, and that its pod is gone. The key has not voted again.
 			case validator.SetEntry == nil: // the validator signed while it was in the set, and cannot sign now
 				return fmt.Sprintf("the key of %s to sign nothing for %d blocks: it signed block %d of %d%s",
 					displayName, plan.UnsignedBlocksBeforeHandover, commit.Height, lastHeight,
 					observed.WaitEstimateSuffix(blocksUntilSafeStart(commit.Height, lastHeight))), nil
-			case history.halted:
-				// The pod may start, because no other process can sign on a halted chain.
 			case !history.chainAdvanced:
 				return fmt.Sprintf("a block after height %d; without one, the chain is halted and %s may start", observed.Height, displayName), nil
 			case commit.Height <= podGoneHeight+plan.MaxLateSignatureBlocks: // the vote came from the validator's own pod, before it stopped

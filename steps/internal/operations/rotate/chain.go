@@ -159,7 +159,13 @@ func (rot *rotation) sendOrAbandon(ctx context.Context, ordinal int) (chain.Rece
 	if err := rot.AwaitQuorumWithout(ctx, ordinal, oldKeyIsUnused); err != nil {
 		return chain.Receipt{}, err
 	}
-	receipt, err := sendRotationTx(ctx, rot.session, ordinal)
+	var receipt chain.Receipt
+	if !oldKeyIsUnused(ctx) {
+		err = rot.checkCanFinish(ctx, ordinal)
+	}
+	if err == nil {
+		receipt, err = sendRotationTx(ctx, rot.session, ordinal)
+	}
 	rejected := fault.HasCode(err, fault.Chain) || fault.HasCode(err, fault.Refused) ||
 		fault.HasCode(err, fault.Config) || fault.HasCode(err, fault.SignatureRequired)
 	if rejected {
@@ -169,6 +175,20 @@ func (rot *rotation) sendOrAbandon(ctx context.Context, ordinal int) (chain.Rece
 		return receipt, nil // abandon has kept the rotation, so an earlier transaction has already rotated the key
 	}
 	return receipt, err
+}
+
+// checkCanFinish is the last check before the transaction, which cannot be taken back. The plan may be long ago.
+func (rot *rotation) checkCanFinish(ctx context.Context, ordinal int) error {
+	if !rot.HasRecentCensus(rot.Timeouts.ReadyPoll) {
+		if _, err := rot.TakeCensus(ctx, ordinal); err != nil {
+			return err
+		}
+	}
+	if rot.LastCensus.IsHalted() { // a pending transaction would block every repair of the node
+		return fault.New(fault.Refused, "the key of %s is not rotated, because the chain is halted", rot.session.Layout.DisplayName(ordinal)).
+			WithAdvice("%s, and find the cause of the halt with: %s", remedy.RestoreKey.WithText("restore the old key in the Secret"), remedy.Doctor())
+	}
+	return rot.CheckStop(ctx, precondition.KeyChange, rot.LastCensus.NodeStates, ordinal)
 }
 
 // sendRotationTx sends the transaction that registers the consensus key in a validator's Secret with the chain.
@@ -217,7 +237,9 @@ func (rot *rotation) abandonUnlessKeyChanged(ctx context.Context, ordinal int) e
 			entry, pending := network.RosterEntryOf(rot.session.Network, ordinal), rot.PendingTransition(ordinal)
 			record, err := rot.session.Adapter.Record(ctx, chain.Identity{Operator: entry.Operator, Address: entry.Address})
 			rotated = record.Address == pending.ToKey
-			done := err == nil && (rotated || monitor.BlockCount() >= unrecordedTxBlocks || monitor.IsIdle())
+			// A halted chain does not show what a user has broadcast, but only a user with offline keys has got a transaction to sign.
+			staysUnchanged := monitor.IsIdle() || monitor.IsHaltSuspected() && !rot.session.Network.Spec.Keys.Offline
+			done := err == nil && (rotated || monitor.BlockCount() >= unrecordedTxBlocks || staysUnchanged)
 			return step.DoneIf(done, fmt.Sprintf("%d blocks without it", unrecordedTxBlocks)), err
 		})
 	if err != nil || rotated {

@@ -3,6 +3,7 @@ package rotate
 import (
 	"context"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -56,6 +57,10 @@ func TestWhenARotationIsSent(t *testing.T) {
 	runsNewKey := func(s *rotationScene) { s.subject.NodeKeyNumber = steptest.SpareKey }
 	chainHasKey := func(s *rotationScene) { s.chain.hasNewKey = true }
 	rosterHasKey := func(s *rotationScene) { network.EnsureRosterEntry(s.Network, 0).Address = s.transition.ToKey }
+	halted := func(s *rotationScene) {
+		s.LastBlock, s.transition.Pause = steptest.StartHeight, true // the quorum check does not apply
+		time.Sleep(time.Hour)
+	}
 	failsWith := func(code fault.Code) func(*rotationScene) {
 		return func(s *rotationScene) { s.chain.err = fault.New(code, "fake failure") }
 	}
@@ -73,17 +78,19 @@ func TestWhenARotationIsSent(t *testing.T) {
 		"the chain has the new key already": {edits: edits{noQuorum, chainHasKey}, sent: true},
 		"the roster has the new key":        {edits: edits{noQuorum, rosterHasKey}, sent: true},
 
-		"the Secret has another key":        {edits: edits{func(s *rotationScene) { s.subject.SecretKeyNumber = 0 }}, abandoned: true},
-		"the Secret lost the private key":   {edits: edits{func(s *rotationScene) { s.subject.HasRemoteSigner = true }}, abandoned: true},
-		"a user swaps the signers":          {edits: edits{remoteSigner}, sent: true},
-		"a later run needs no user":         {edits: edits{inherited}, sent: true},
-		"a later run cannot swap signers":   {edits: edits{inherited, remoteSigner}, abandoned: true},
-		"a later run cannot sign offline":   {edits: edits{inherited, offline}, abandoned: true},
-		"the chain rejects it":              {edits: edits{failsWith(fault.Chain)}, sent: true, abandoned: true, code: fault.Chain},
-		"the adapter refuses it":            {edits: edits{failsWith(fault.Refused)}, sent: true, abandoned: true, code: fault.Refused},
-		"a setting is wrong":                {edits: edits{failsWith(fault.Config)}, sent: true, abandoned: true, code: fault.Config},
-		"an earlier transaction has worked": {edits: edits{failsWith(fault.Chain), chainHasKey}, sent: true},
-		"its outcome is unknown":            {edits: edits{failsWith(fault.TimedOut)}, sent: true, code: fault.TimedOut},
+		"the Secret has another key":                   {edits: edits{func(s *rotationScene) { s.subject.SecretKeyNumber = 0 }}, abandoned: true},
+		"the Secret lost the private key":              {edits: edits{func(s *rotationScene) { s.subject.HasRemoteSigner = true }}, abandoned: true},
+		"a user swaps the signers":                     {edits: edits{remoteSigner}, sent: true},
+		"a later run needs no user":                    {edits: edits{inherited}, sent: true},
+		"a later run cannot swap signers":              {edits: edits{inherited, remoteSigner}, abandoned: true},
+		"a later run cannot sign offline":              {edits: edits{inherited, offline}, abandoned: true},
+		"the chain is halted":                          {edits: edits{halted}, abandoned: true, code: fault.Refused},
+		"a user may have broadcast it before the halt": {edits: edits{halted, offline}, code: fault.Refused},
+		"the chain rejects it":                         {edits: edits{failsWith(fault.Chain)}, sent: true, abandoned: true, code: fault.Chain},
+		"the adapter refuses it":                       {edits: edits{failsWith(fault.Refused)}, sent: true, abandoned: true, code: fault.Refused},
+		"a setting is wrong":                           {edits: edits{failsWith(fault.Config)}, sent: true, abandoned: true, code: fault.Config},
+		"an earlier transaction has worked":            {edits: edits{failsWith(fault.Chain), chainHasKey}, sent: true},
+		"its outcome is unknown":                       {edits: edits{failsWith(fault.TimedOut)}, sent: true, code: fault.TimedOut},
 	} {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
 			scene := &rotationScene{Fake: f, subject: f.Validators[0], transition: f.RecordRestart(0)}

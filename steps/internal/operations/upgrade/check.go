@@ -89,17 +89,22 @@ func Check(ctx context.Context, session *step.Session, snapshot *census.Census) 
 // timeUntil returns how long the chain needs to reach a height. Either snapshot or observed may be nil.
 func timeUntil(ctx context.Context, session *step.Session, height int64, snapshot *census.Census, observed *Observation) time.Duration {
 	switch {
-	case observed != nil && observed.haveNodesExited():
 	case snapshot != nil:
-		return plan.TimeUntilHeight(height, snapshot.Height, snapshot.BlockInterval)
+		return plan.TimeUntilHeight(height, observed.chainHeight(snapshot), snapshot.BlockInterval)
 	case observed.Head > 0:
 		return plan.TimeUntilHeight(height, observed.Head, chain.QueryBlockInterval(ctx, session.Adapter, observed.HeadEndpoint, observed.Head))
 	}
 	return 0
 }
 
-// haveNodesExited reports whether the chain is at the planned height, at which nodes have exited. A node that still responds has fallen behind.
-func (obs *Observation) haveNodesExited() bool { return obs.Head == 0 && obs.Planned.Height > 0 }
+// chainHeight returns the height that the chain has reached. If nodes have exited at the planned height, a node that still responds
+// to the census has fallen behind. obs may be nil.
+func (obs *Observation) chainHeight(snapshot *census.Census) int64 {
+	if obs != nil && obs.Head == 0 {
+		return max(snapshot.Height, obs.Planned.Height)
+	}
+	return snapshot.Height
+}
 
 // isBelowPlannedHeight reports whether the network's own nodes have yet to reach the last block before the planned upgrade.
 func (obs *Observation) isBelowPlannedHeight() bool {

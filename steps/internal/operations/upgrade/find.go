@@ -225,10 +225,7 @@ func draftFrom(ctx context.Context, session *step.Session, observed *Observation
 	if err != nil {
 		return nil, err
 	}
-	snapshot.NodeStates = observed.NodeStates
-	if observed.haveNodesExited() {
-		snapshot.Height = max(snapshot.Height, observed.Planned.Height)
-	}
+	snapshot.NodeStates, snapshot.Height = observed.NodeStates, observed.chainHeight(snapshot)
 	upgradePlan, err := plan.MakeUpgrade(snapshot, scope, next.Upgrade, next.alreadyStarted, image)
 	if err == nil && !observed.hasPodToDowngrade(ctx, next.Name, snapshot) {
 		err = requireAnyPodReplaceable(ctx, session, observed.NodeStates, upgradePlan)

@@ -9,6 +9,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/guardswitch"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
@@ -153,6 +154,9 @@ func (obs *Observation) remainingWorkOfNode(ctx context.Context, snapshot *censu
 		work = displayName + " is not restarted while its Secret holds another private key, or that of a remote signer or of another network"
 	case rollout.UpgradeThatOutdatesPod(vnet, state) != nil && obs.hasHaltedFor(ctx, ordinal, upgrade):
 		work = displayName + " has halted with the previous binary"
+		if err := checkHaltedPodReplaceable(ctx, obs.session, obs.NodeStates, ordinal, record.Image); fault.HasCode(err, fault.Refused) {
+			return work + ": " + err.Error(), false
+		}
 		if canFixTemplate(vnet, record, state) {
 			return work, true
 		}

@@ -167,8 +167,7 @@ func (w *actionWaiter) missesBlocksUntilAnotherRun(snapshot *census.Census, ordi
 	case pendingWork.ToCluster != "": // only the unfinished move to another cluster can approve the key in the Secret
 		return w.keptPods[ordinal] != nil
 	case pendingWork.Kind == v1alpha1.TransitionRotate:
-		runsNewKey := validator.Node != nil && validator.Node.Address == pendingWork.ToKey
-		return !pendingWork.RemoteSigner && runsNewKey && validator.Identity.Address != pendingWork.ToKey
+		return !pendingWork.RemoteSigner && validator.Node != nil && validator.Node.Address != validator.Identity.Address
 	case transition.TraitsOf(pendingWork).IsRollingRestart:
 		canRollBack := transition.CanRollBack(pendingWork) && !snapshot.NodeStates.SharesStatefulSet(ordinal)
 		return canRollBack && state.PodRevision == pendingWork.ToRevision && workload.IsCrashLooping(state.Pod)
