@@ -1,64 +1,61 @@
 # The failed seeds of the published measurement (see measurements.yaml), with their causes. `make test-sim SEED=N` replays one.
 # The causes are model-labelled: they come from reading each trace.
 # kind is fault (Rollcall could prevent it), limit, or simulator (its model, its user or its verdict is wrong).
-- seed: 2027120234
-  invariant: I3
-  kind: fault
-  cause: >-
-    A rotation registered the key of a node that was down, while a mounted ConfigMap had an untried edit. The edit was restored too late. Stored as
-    rotation-of-a-stopped-node-with-an-edit.
-- seed: 2027120308
-  invariant: I6
-  kind: fault
-  cause: >-
-    The last node of an upgrade kept its pod, because its claim was being deleted. Reconcile repeated the upgrade without end. Stored as
-    repeated-upgrade-beside-a-deleted-claim.
-- seed: 2027120730
-  invariant: I10
-  kind: simulator
-  cause: >-
-    The user stopped the forgotten signer, but did not repeat the advised handover, because it had run that command before.
-- seed: 2027120787
-  invariant: I10
-  kind: limit
-  cause: >-
-    One of two nodes had diverged, and the other lost its data. No node had the chain any longer.
-- seed: 2027121127
-  invariant: I3
-  kind: limit
-  cause: >-
-    A Kubernetes node was powered off just below an upgrade's height. Its validator needed two slow starts, after a restart had used much of the
-    window.
-- seed: 2027121191
-  invariant: I7
-  kind: limit
-  cause: >-
-    The user deleted a claim and its pod during an upgrade. The empty node is below the height, so it keeps the old binary.
-- seed: 2027121252
-  invariant: I10
-  kind: limit
-  cause: >-
-    On a halted chain, a binary that migrates the data was rolled without --no-rollback. The rollback could not open that data.
-- seed: 2027121348
-  invariant: I3
-  kind: fault
-  cause: >-
-    A claim was deleted while a rotation waited. A later run registered the key, and then could not stop the pod. Stored as
-    claim-deleted-during-a-rotation.
-- seed: 2027121745
-  invariant: I7
-  kind: limit
-  cause: >-
-    A node that had lost its volume failed below an upgrade's height, so it keeps the old binary until its resync.
-- seed: 2027121961
+- seed: 2027130574
   invariant: I2
   kind: limit
   cause: >-
-    After an upgrade, twelve nodes in a line had their peers' previous addresses. They are reconnected one at a time, and each start takes 400
-    seconds.
-- seed: 2027121990
+    The user broke the template and a mounted ConfigMap just as the chain halted for an upgrade, which is never rolled back.
+- seed: 2027130584
+  invariant: I7
+  kind: limit
+  cause: >-
+    The user deleted a claim and its pod before an upgrade. The empty node is below the height, so it keeps the old binary.
+- seed: 2027130607
+  invariant: I2
+  kind: limit
+  cause: >-
+    The user took the key from the only peer of a validator that the upgraded chain needed. Under OrderedReady, that also delayed its pod by two
+    minutes.
+- seed: 2027130697
+  invariant: I3
+  kind: limit
+  cause: >-
+    A node failed with an edited ConfigMap and a template that was rolled with --no-rollback. A ConfigMap stays if its revision must stay.
+- seed: 2027130916
   invariant: I10
+  kind: simulator
+  cause: >-
+    A rotation that was signed offline had no timeout height, and its validator was jailed. The user did not invalidate it, as the error advised.
+- seed: 2027131016
+  invariant: I2
+  kind: limit
+  cause: >-
+    A drain evicted one of two validators just after the other had restarted, and both had outdated addresses. Reconcile restarts no halted chain.
+- seed: 2027131188
+  invariant: I3
   kind: fault
   cause: >-
-    A rotation's transaction waited for a block, and blocked the resync that would have ended the halt. Stored as
-    rotation-blocks-the-repair-of-a-halt.
+    An eviction loaded an edit before the CronJob had seen it. The handover of that node did not restore the edit while it waited for the new
+    signer. Stored as handover-of-a-node-that-an-edit-has-stopped.
+- seed: 2027131290
+  invariant: I7
+  kind: fault
+  cause: >-
+    The user applied the manifests from before an upgrade. One validator's wrong key refused the run that would have corrected the template. Stored
+    as old-manifests-beside-a-wrong-key.
+- seed: 2027131359
+  invariant: I10
+  kind: limit
+  cause: >-
+    A binary that migrates the data was rolled without --no-rollback onto a damaged database. Neither binary could open that data.
+- seed: 2027131478
+  invariant: I8
+  kind: limit
+  cause: >-
+    A pod was evicted 3 seconds after its claim was deleted. The API server was slow, so the watcher had not closed the budget yet.
+- seed: 2027131561
+  invariant: I10
+  kind: limit
+  cause: >-
+    Each start took 30 minutes, which is the time limit of a repair. Every repair timed out, and the next one continued the roll.

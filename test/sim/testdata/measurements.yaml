@@ -4,8 +4,8 @@ singleFaults:
   commitOfLayoutClusters: 8c0e1326
 histories:
   # Measurements and fixes have used the seeds up to this one. `run.sh search` refuses them.
-  usedUpTo: 2027121999
-  commit: 63bc51d9
-  firstSeed: 2027120000
-  lastSeed: 2027121999
+  usedUpTo: 2027131999
+  commit: a2844f68
+  firstSeed: 2027130000
+  lastSeed: 2027131999
   # measured-failures.yaml has the seeds that failed.
