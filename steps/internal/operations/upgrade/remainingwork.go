@@ -153,14 +153,7 @@ func (obs *Observation) remainingWorkOfNode(ctx context.Context, snapshot *censu
 	case rollout.UpgradeThatOutdatesPod(vnet, state) != nil && checkStartAllowed(ctx, obs.session, ordinal) != nil:
 		work = displayName + " is not restarted while its Secret holds another private key, or that of a remote signer or of another network"
 	case rollout.UpgradeThatOutdatesPod(vnet, state) != nil && obs.hasHaltedFor(ctx, ordinal, upgrade):
-		work = displayName + " has halted with the previous binary"
-		if err := checkHaltedPodReplaceable(ctx, obs.session, obs.NodeStates, ordinal, record.Image); fault.HasCode(err, fault.Refused) {
-			return work + ": " + err.Error(), false
-		}
-		if canFixTemplate(vnet, record, state) {
-			return work, true
-		}
-		work += ", and its pod template still has that binary"
+		return obs.remainingWorkOfHaltedNode(ctx, record, ordinal)
 	case state.Pod != nil && obs.hasBinaryTooEarly(ctx, ordinal, upgrade) && slices.Contains(record.PreviousRevisions, state.CurrentRevision):
 		work = displayName + " has the new binary below the height"
 		if obs.canDowngradeSafely(record, ordinal, getsNoBlocks(snapshot)) {
@@ -177,6 +170,18 @@ func (obs *Observation) remainingWorkOfNode(ctx context.Context, snapshot *censu
 		work = fmt.Sprintf("%s keeps the previous binary until its node reaches height %d", displayName, record.Height)
 	}
 	return work, false
+}
+
+// remainingWorkOfHaltedNode is RemainingWork for a node that has halted with the previous binary.
+func (obs *Observation) remainingWorkOfHaltedNode(ctx context.Context, record v1alpha1.UpgradeStatus, ordinal int) (work string, actionable bool) {
+	work = obs.NodeStates.Layout.DisplayName(ordinal) + " has halted with the previous binary"
+	if err := checkHaltedPodReplaceable(ctx, obs.session, obs.NodeStates, ordinal, record.Image); fault.HasCode(err, fault.Refused) {
+		return work + ": " + err.Error(), false
+	}
+	if !canFixTemplate(obs.session.Network, record, obs.NodeStates.ByOrdinal[ordinal]) {
+		return work + ", and its pod template still has that binary", false
+	}
+	return work, true
 }
 
 // nextPodNeedsNewBinary reports whether a node's pod must get the new binary if it is deleted and recreated now.
