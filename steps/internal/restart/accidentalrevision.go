@@ -85,8 +85,8 @@ func (r *Runner) retry(ctx context.Context, ordinal int, ending transition.Endin
 	return r.EditTransitions(ctx, roster.Ordinals{ordinal}, func(record *v1alpha1.Transition) {
 		record.ToRevision, record.ConfigMaps, record.NoRollback = revision, nil, true
 		// JailHeight is the height at which the validator would be jailed, and so the deadline for undoing the
-		// operation. Now a key change has nothing left to undo, and needs no deadline. A
-		// resync keeps its deadline, because it can still restore the previous chain data.
+		// operation. After the retry, a key change has nothing left to undo, and needs no deadline. A resync keeps its
+		// deadline, because it can still restore the previous chain data.
 		if !transition.TraitsOf(record).ReplacesData {
 			record.JailHeight = 0
 		}

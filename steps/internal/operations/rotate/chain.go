@@ -177,7 +177,7 @@ func (rot *rotation) sendOrAbandon(ctx context.Context, ordinal int) (chain.Rece
 	return receipt, err
 }
 
-// checkCanFinish is the last check before the transaction, which cannot be taken back. The plan may be long ago.
+// checkCanFinish is the last check before the transaction, which cannot be taken back. Much may have changed since the plan.
 func (rot *rotation) checkCanFinish(ctx context.Context, ordinal int) error {
 	if !rot.HasRecentCensus(rot.Timeouts.ReadyPoll) {
 		if _, err := rot.TakeCensus(ctx, ordinal); err != nil {

@@ -59,7 +59,7 @@ func TestWhenARotationIsSent(t *testing.T) {
 	rosterHasKey := func(s *rotationScene) { network.EnsureRosterEntry(s.Network, 0).Address = s.transition.ToKey }
 	halted := func(s *rotationScene) {
 		s.LastBlock, s.transition.Pause = steptest.StartHeight, true // the quorum check does not apply
-		time.Sleep(time.Hour)
+		time.Sleep(time.Hour)                                        // on the fake clock: the last block ages until the chain counts as halted
 	}
 	failsWith := func(code fault.Code) func(*rotationScene) {
 		return func(s *rotationScene) { s.chain.err = fault.New(code, "fake failure") }
