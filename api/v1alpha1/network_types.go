@@ -701,6 +701,9 @@ type ValidatorNetworkStatus struct {
 	// +listType=atomic
 	// +optional
 	Workloads []WorkloadStatus `json:"workloads,omitempty"`
+	// Needs has the other objects that the admission policy protects.
+	// +optional
+	Needs *Needs `json:"needs,omitempty"`
 	// Followers has the state of the entries of spec.workload.followers.
 	// +kubebuilder:validation:MaxItems=256
 	// +listType=atomic

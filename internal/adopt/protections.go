@@ -2,7 +2,6 @@ package adopt
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -11,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
 	"github.com/rollcall-dev/rollcall/internal/diag"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
@@ -21,6 +21,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/rbac"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step/needs"
 )
 
 // This file protects the adopted nodes from other tools, with the guard, PodDisruptionBudgets and paused rollouts.
@@ -30,9 +31,10 @@ type protections struct {
 	unguardedClusters         []string
 	clustersWithoutNodeReader []string
 	coverageByCluster         map[string]*pdb.Coverage // only of the clusters that lack a budget
-	unpausedOrdinals          []int                    // one node's ordinal for each StatefulSet whose rollout is to be paused
-	// roster tells the guard which validators are bonded, until the first reconciliation.
+	unpausedOrdinals          []int                    // one node's ordinal for each workload whose rollout is to be paused
+	// roster and needs tell the guard which validators are bonded and what they need, until the first reconciliation.
 	roster []v1alpha1.RosterEntry
+	needs  *v1alpha1.Needs
 	// configMaps has what the pods have loaded, and newCopies the names of the copies that copyConfigMaps makes.
 	configMaps     []v1alpha1.ConfigMapStatus
 	newCopies      []string
@@ -78,7 +80,19 @@ func (a *adoption) planProtections(ctx context.Context) error {
 			})
 		}
 	}
+	a.planNeeds(ctx)
 	return a.planCopies(ctx)
+}
+
+// planNeeds finds what the validators of a new network need. Reconcile adds what this user may not read, and releases the followers that connect
+// no validators.
+func (a *adoption) planNeeds(ctx context.Context) {
+	if a.existing != nil {
+		return
+	}
+	checker := restartcheck.Checker{Clients: a.clients, Network: a.network.DeepCopy(), NodeStates: a.workloads, Cache: &restartcheck.Cache{}}
+	checker.Network.Status.Roster = a.roster
+	a.needs, _, _ = needs.Observe(ctx, checker, needs.Followers(a.network, a.workloads.Layout, nil))
 }
 
 func (a *adoption) consensusSetIn(cluster string) pdb.ConsensusSet {
@@ -112,8 +126,7 @@ func (a *adoption) planCopies(ctx context.Context) (err error) {
 // describeProtections returns one line for each change of applyProtections.
 func (p *Proposal) describeProtections() (lines []string) {
 	for _, cluster := range p.unguardedClusters {
-		lines = append(lines, fmt.Sprintf("install the admission policy %s%s, which denies changes that would stop a bonded validator",
-			admission.GuardName, kube.ClusterSuffix(cluster)))
+		lines = append(lines, "install the admission policies of the guard"+kube.ClusterSuffix(cluster)+", which deny changes that would stop a bonded validator")
 	}
 	for _, cluster := range p.clustersWithoutNodeReader {
 		lines = append(lines, "apply ClusterRole and ClusterRoleBinding "+rbac.NodeReaderName(p.clients.Namespace)+kube.ClusterSuffix(cluster)+
@@ -168,7 +181,7 @@ func (p *Proposal) applyProtections(ctx context.Context) error {
 	if p.Network.Spec.Clusters != nil {
 		store = multiClusterStore(p.clients, p.Network.Name)
 	}
-	if err := store.RecordAdoption(ctx, p.roster, p.configMaps); err != nil {
+	if err := store.RecordAdoption(ctx, &v1alpha1.ValidatorNetworkStatus{Roster: p.roster, ConfigMaps: p.configMaps, Needs: p.needs}); err != nil {
 		return incomplete("", err)
 	}
 	return nil

@@ -76,7 +76,7 @@ func (a *adoption) checkNotRelaunched() error {
 			return fault.New(fault.Refused, "the nodes run chain %s, but their workloads belong to ValidatorNetwork %s of chain %s",
 				a.chainID(), n.Name, n.Spec.Chain.ChainID).
 				WithAdvice("to keep that network for the new chain, run %s; otherwise delete it first: %s",
-					remedy.ForgetChain().ForNetwork(n.Namespace, n.Name), remedy.Kubectl("delete vnet %s", n.Name).InNamespace(n.Namespace))
+					remedy.ForgetChain().ForNetwork(n.Namespace, n.Name), remedy.DeleteNetwork(n.Namespace, n.Name))
 		}
 	}
 	return nil

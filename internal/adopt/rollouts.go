@@ -19,18 +19,20 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/lock"
 )
 
-// checkRollouts finds the StatefulSets that restart their pods when the pod template changes, which bypasses Rollcall's safety checks. Pausing
-// the rollout (setting a partition above all ordinals) prevents that. checkRollouts records the StatefulSets whose rollout can be paused, and
-// warns about the others.
+// checkRollouts finds the workloads that restart their pods when the pod template changes, which bypasses Rollcall's safety checks. It records
+// those whose rollout can be paused, and warns about the others.
 func (a *adoption) checkRollouts() {
 	var seen []*appsv1.StatefulSet
 	layout := a.workloads.Layout
 	for _, chainNode := range a.managedNodes() {
+		ordinal, _ := layout.Ordinal(chainNode.name)
+		if state := a.workloads.ByOrdinal[ordinal]; state.CanPause && a.network.PausesRollouts() { // reconcile pauses a Deployment that is restarting now
+			a.unpausedOrdinals = append(a.unpausedOrdinals, ordinal)
+		}
 		if chainNode.statefulSet == nil || slices.Contains(seen, chainNode.statefulSet) {
 			continue
 		}
 		seen = append(seen, chainNode.statefulSet)
-		ordinal, _ := layout.Ordinal(chainNode.name)
 		switch finding, isHazard := hazard.FindUnpausedRollout(chainNode.statefulSet); {
 		case !isHazard, layout.IsWatchOnly(ordinal) && chainNode.role == Follower: // no risk, or a non-validator node that Rollcall only observes
 		case layout.IsWatchOnly(ordinal) || !hazard.CanPauseRollout(chainNode.statefulSet):
@@ -41,19 +43,19 @@ func (a *adoption) checkRollouts() {
 	}
 }
 
-func statefulSetNames(layout roster.Layout, ordinals []int) (names []string) {
+func workloadNames(layout roster.Layout, ordinals []int) (names []string) {
 	for _, ordinal := range ordinals {
-		names = append(names, layout.StatefulSetName(ordinal))
+		names = append(names, layout.Workload(ordinal).Name)
 	}
 	return names
 }
 
 func (p *Proposal) describeRolloutPause() string {
-	sets := strings.Join(statefulSetNames(roster.LayoutOf(p.Network), p.unpausedOrdinals), ", ")
+	sets := strings.Join(workloadNames(roster.LayoutOf(p.Network), p.unpausedOrdinals), ", ")
 	return fmt.Sprintf("pause the rollouts of %s, so that only roll deploys a new pod template", sets)
 }
 
-// pauseRollouts pauses the rollouts of the network's StatefulSets, and restarts no pod.
+// pauseRollouts pauses the rollouts of the network's workloads, and restarts no pod.
 //
 // It does not acquire the network's lock, which operations hold while they change workloads. That is safe for two reasons. First, each
 // write keeps the StatefulSet's fencing token, the number that makes the writes of a former lock holder fail.

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
@@ -126,8 +125,7 @@ func DiscardDataAdvice(nodeStates *workload.NodeStates, ordinal int) remedy.Advi
 	for _, claimTemplate := range node.VolumeClaimNames {
 		objects = append(objects, "pvc/"+claimTemplate+"-"+node.Pod.Name)
 	}
-	command := remedy.Kubectl("delete %s pod/%s", strings.Join(objects, " "), node.Pod.Name).InCluster(node.Cluster)
-	return remedy.New("delete the data of %s with %s", nodeStates.Layout.DisplayName(ordinal), command)
+	return remedy.New("delete the data of %s with %s", nodeStates.Layout.DisplayName(ordinal), remedy.DeleteClaims(node.Cluster, objects, node.Pod.Name))
 }
 
 // separateLeftoverNodes separates the nodes on the current history from the leftover nodes. leftoversAhead are the

@@ -65,7 +65,7 @@ func (col *Collector) CheckSecretNotCached(ctx context.Context, ordinal int) err
 			return fault.New(fault.Refused, "the next pod of %s could get its previous key: several pods mount Secret %s, Secret %s is or was immutable, and a kubelet never refreshes its copy of an immutable Secret",
 				col.Layout.DisplayName(ordinal), keySecret, name).
 				WithAdvice("%s: copy the data of every validator's Secret, with the key that its node runs now, to a mutable Secret with a new name; use the new names in StatefulSet %s and spec.keys.secret; run %s and %s; then change the key and run this command again",
-					remedy.MigrateSecrets.WithText("migrate first"), setName, remedy.ApplyRBAC(), remedy.Roll())
+					remedy.MigrateSecrets.WithText("migrate first"), setName, remedy.ApplyRBAC(), remedy.RollOutdated())
 		}
 	}
 	return col.checkPodMountsSecret(ctx, ordinal, keySecret)

@@ -110,9 +110,9 @@ func (s Snapshot) repairAdvice(pod *corev1.Pod, failure workload.Failure) remedy
 	failedSetting := slices.IndexFunc(s.EditedSettings, func(edit restartcheck.StaleSetting) bool { return slices.Contains(edit.FailedNodes, name) })
 	switch {
 	case failure.Kind == workload.FailureProbe:
-		return remedy.New("correct or remove the probe in the pod template, then run: %s", remedy.Roll())
+		return remedy.New("correct or remove the probe in the pod template, then run: %s", remedy.RollOutdated())
 	case failure.Kind == workload.FailureMemory:
-		return remedy.New("give the container more memory in the pod template, then run: %s", remedy.Roll())
+		return remedy.New("give the container more memory in the pod template, then run: %s", remedy.RollOutdated())
 	case failure.Kind == workload.FailureDisk:
 		return remedy.New("expand the volume or free space on it, then run: %s", restart)
 	case failedSetting >= 0:

@@ -12,10 +12,12 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain/adapters"
 	"github.com/rollcall-dev/rollcall/internal/diag"
+	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // UpdateStrategies finds the nodes that a changed pod template would restart without a quorum check.
@@ -24,7 +26,7 @@ func UpdateStrategies(ctx context.Context, s Snapshot) []diag.Finding {
 	if err != nil {
 		return only(diag.New(diag.UpdateStrategy, diag.Unknown, "cannot list StatefulSets: %v", err))
 	}
-	layout, found := s.NodeStates.Layout, s.unpausedRollouts(sets)
+	layout, found := s.NodeStates.Layout, append(s.unpausedRollouts(sets), s.unpausedDeployments()...)
 	if watched := slices.DeleteFunc(slices.Clone(s.Desired), func(o int) bool { return !layout.IsWatchOnly(o) }); len(watched) > 0 {
 		found = append(found, diag.New(diag.UpdateStrategy, diag.Info, "another tool restarts %d of the validators; update them one at a time", len(watched)))
 	}
@@ -33,9 +35,8 @@ func UpdateStrategies(ctx context.Context, s Snapshot) []diag.Finding {
 			found = append(found, diag.New(diag.UpdateStrategy, diag.Unknown, "not checked for %s: %s", layout.Name(ordinal), state.NoPodReason))
 		}
 	}
-	// A validator without a StatefulSet runs in a Deployment, which Restarts reports.
-	lacksStatefulSet := func(o int) bool { return layout.StatefulSetName(o) == "" }
-	if len(found) == 0 && len(sets) > 0 && !slices.ContainsFunc(s.Desired, lacksStatefulSet) {
+	lacksTemplate := func(o int) bool { return !layout.HasPodTemplate(o) }
+	if len(found) == 0 && (len(sets) > 0 || layout.HasDeployments()) && !slices.ContainsFunc(s.Desired, lacksTemplate) {
 		return only(diag.New(diag.UpdateStrategy, diag.OK, "a change of a pod template restarts no validator"))
 	}
 	return found
@@ -68,6 +69,32 @@ func (s Snapshot) unpausedRollouts(sets map[string]*appsv1.StatefulSet) (found [
 		found = append(found, finding)
 	}
 	return found
+}
+
+// unpausedDeployments reports the Deployments that are not paused. It skips a Deployment that is replacing its pod, which the guard protects.
+func (s Snapshot) unpausedDeployments() []diag.Finding {
+	layout, severity := s.NodeStates.Layout, diag.Warning
+	var names []string
+	var pauses []remedy.Advice
+	for _, ordinal := range layout.Followers().Union(s.Desired) {
+		if state := s.NodeStates.ByOrdinal[ordinal]; state.CanPause {
+			name := layout.Workload(ordinal).Name
+			names, pauses = append(names, name), append(pauses, remedy.Kubectl("rollout pause deployment %s", name).InNamespace(s.Network.Namespace).InCluster(state.Cluster).Advice())
+			if !roster.IsFollower(ordinal) {
+				severity = diag.Failed
+			}
+		}
+	}
+	switch message := "a change of the pod template of Deployment " + fault.JoinNames(names) + " restarts its pod without a quorum check"; {
+	case len(names) == 0:
+		return nil
+	case !s.Network.PausesRollouts():
+		return only(diag.New(diag.UpdateStrategy, diag.Info, "%s, which the annotation %s accepts", message, v1alpha1.AutomaticRolloutsAnnotation))
+	case len(names) > 1 && s.Network.Spec.Clusters == nil && adapters.IsAdoptable(s.Network.Spec.Chain):
+		return only(diag.New(diag.UpdateStrategy, severity, "%s", message).WithAdvice(remedy.PauseRollouts().Advice()))
+	default:
+		return only(diag.New(diag.UpdateStrategy, severity, "%s", message).WithAdvice(remedy.Join(" && ", pauses...)))
+	}
 }
 
 // GitOpsResults checks that Flux or Argo CD, if one of them applies the network, reports whether each commit was rolled out.

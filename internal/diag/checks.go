@@ -65,7 +65,7 @@ const (
 	DataDirectory     Check = "data directory"     // the chain data outlives the pod
 	WorkloadOwner     Check = "workload owner"     // no Kubernetes operator controls the workload
 	PodReplacement    Check = "pod replacement"    // the old pod stops before the new pod starts
-	UnguardedRestarts Check = "unguarded restarts" // Kubernetes does not restart the pod without Rollcall's quorum check
+	UnguardedRestarts Check = "unguarded restarts" // Kubernetes does not start a second pod beside a terminating one
 	References        Check = "references"         // the ConfigMaps, Secrets and claims of the new pod exist
 	PeerServices      Check = "peer Services"      // a Service exists through which the new pod reaches a peer
 	KeyMount          Check = "key mount"          // the new pod gets the consensus key

@@ -199,6 +199,8 @@ func WrapAPIError(err error, verb, resource, namespace, name string) error {
 	}
 	request := fmt.Sprintf("%s %s %s/%s", verb, resource, namespace, name)
 	switch {
+	case strings.Contains(err.Error(), "'startup."+GuardName+"'"): // the API server has just started
+		return fault.New(fault.Transient, "%s: %w", request, err)
 	case apierrors.IsForbidden(err):
 		forbidden := fault.New(fault.Config, "%s: %w", request, err)
 		if advice := AdmissionAdvice(err.Error()); !advice.IsEmpty() {
@@ -217,4 +219,12 @@ func WrapAPIError(err error, verb, resource, namespace, name string) error {
 	default:
 		return fault.New(fault.Transient, "%s: %w", request, err)
 	}
+}
+
+// GuardName is the name of the guard's admission policy for workloads, and ends the names of its other policies.
+const GuardName = "guard.rollcall.dev"
+
+// IsGuardDenial reports whether one of the guard's policies has denied a request.
+func IsGuardDenial(err error) bool {
+	return apierrors.IsForbidden(err) && strings.Contains(err.Error(), GuardName+"'")
 }

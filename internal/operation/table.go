@@ -23,6 +23,7 @@ const (
 	ParamNames            = "names"
 	ParamImage            = "image"
 	ParamFrom             = "from" // the validator whose chain data is copied
+	ParamOutdated         = "outdated"
 	ParamNoRollback       = "noRollback"
 	ParamAllowPause       = "allowPause"
 	ParamSide             = "side"  // for a key that moves between ValidatorNetworks: whether it moves in or out
@@ -203,6 +204,8 @@ shrinks. The new validators are the network's next candidates (nodes without a s
 		Title: "Restart validators, waiting for each to sign again",
 		Description: `Restarts each validator that does not run the current pod template yet. If all validators
 already run it, restarts all of them. If you name nodes, only those nodes are restarted.
+With --outdated, restarts only the nodes whose pod template or ConfigMaps have changed, and
+succeeds without a restart if there are none. Use that form in a deploy job.
 By default, each validator must sign again before the next one restarts, and a validator
 that does not sign with a new template is rolled back to its previous template.
 Followers, such as sentries and RPC nodes, restart last, and must execute new blocks.`,
@@ -212,6 +215,10 @@ Followers, such as sentries and RPC nodes, restart last, and must execute new bl
 			{
 				Name:        ParamNames,
 				Description: "Comma-separated names of the validators or followers to restart, or empty for all; pod names if they share a StatefulSet.",
+			},
+			{
+				Name: ParamOutdated, Kind: Boolean, Default: "false", InCronJob: true,
+				Description: "Restart only the nodes whose pod template or ConfigMaps have changed, and otherwise do nothing.",
 			},
 			{
 				Name: "atOnce", Kind: Concurrency, Default: "1", AlwaysSent: true,
@@ -226,7 +233,7 @@ Followers, such as sentries and RPC nodes, restart last, and must execute new bl
 		},
 		Command: Command{
 			Name: Roll, Argument: ParamNames, ArgsUsage: "[NAME...]", AcceptsFollowers: true,
-			Example: `  kubectl rollcall roll --reason "new image"
+			Example: `  kubectl rollcall roll --outdated --reason "new image"
   kubectl rollcall roll --at-once auto
   kubectl rollcall roll --allow-pause   # if a validator has a third of the voting power or more
   kubectl rollcall roll validator-2

@@ -24,15 +24,14 @@ const (
 	maxConnectivityChecks = 1000
 )
 
-// ConnectingFollowers returns the followers that a member of the consensus set needs. That is none if the members reach each other
-// and a quorum without any follower. Otherwise it is each follower that a member has as a peer, or that has not reported its peers.
+// ConnectingFollowers returns the followers that a member of the consensus set needs. Unless IsConnectedWithoutFollowers, that is
+// each follower that a member has as a peer, or that has not reported its peers.
 func ConnectingFollowers(observed *census.Census) roster.Ordinals {
 	followers := ordinalsOf(observed.Followers())
 	if len(followers) == 0 || observed.Mesh == nil {
 		return followers
 	}
-	with, without := strongestGroup(observed, mesh.OutsideConnected, nil), strongestGroup(observed, mesh.OutsideConnected, followers)
-	if without.HasQuorum() && len(with.ordinals.Without(followers).Without(without.ordinals)) == 0 {
+	if IsConnectedWithoutFollowers(observed) {
 		return nil
 	}
 	return slices.DeleteFunc(followers, func(follower int) bool {
@@ -41,6 +40,13 @@ func ConnectingFollowers(observed *census.Census) roster.Ordinals {
 			return member.SetEntry != nil && slices.ContainsFunc(observed.Mesh[member.Ordinal].Peers, func(peer chain.Peer) bool { return peer.ID == connections.ID })
 		})
 	})
+}
+
+// IsConnectedWithoutFollowers reports whether the members of the consensus set reach each other and a quorum without any follower.
+func IsConnectedWithoutFollowers(observed *census.Census) bool {
+	followers := ordinalsOf(observed.Followers())
+	with, without := strongestGroup(observed, mesh.OutsideConnected, nil), strongestGroup(observed, mesh.OutsideConnected, followers)
+	return without.HasQuorum() && len(with.ordinals.Without(followers).Without(without.ordinals)) == 0
 }
 
 // connectivityBlocker returns why concurrent evictions could leave no quorum connected; empty if they cannot. Each

@@ -9,11 +9,12 @@ import (
 
 // Request has the parameters of a roll (a rolling restart) or an upgrade.
 type Request struct {
-	Names      []string `json:"names,omitempty"`
-	Image      string   `json:"image,omitempty"`
-	Height     int      `json:"height,omitempty"`
-	HaltHeight int      `json:"haltHeight,omitempty"`
-	NoRollback bool     `json:"noRollback,omitempty"`
+	Names        []string `json:"names,omitempty"`
+	Image        string   `json:"image,omitempty"`
+	Height       int      `json:"height,omitempty"`
+	HaltHeight   int      `json:"haltHeight,omitempty"`
+	NoRollback   bool     `json:"noRollback,omitempty"`
+	OnlyOutdated bool     `json:"outdated,omitempty"`
 	// UsesSpecUpgrades is true if the upgrade is in spec.upgrades; see Plan.UndeclaredImage.
 	UsesSpecUpgrades bool `json:"entered,omitempty"`
 }

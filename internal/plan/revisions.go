@@ -29,7 +29,7 @@ func CheckRevision(vnet *v1alpha1.ValidatorNetwork, states *workload.NodeStates,
 	}
 	if !state.CanCreateRevision(revision) {
 		// A node that crashes on its data would fail with the template too, and a rollback would take the template away again.
-		deploy := remedy.Roll(states.Layout.Name(ordinal)).WithParameter(operation.ParamNoRollback, state.Pod != nil && workload.IsCrashLooping(state.Pod))
+		deploy := remedy.RollOutdated(states.Layout.Name(ordinal)).WithParameter(operation.ParamNoRollback, state.Pod != nil && workload.IsCrashLooping(state.Pod))
 		return fault.New(fault.Refused, "%s cannot be restarted with its revision %s: %s would create the pod from another pod template",
 			displayName, revision, states.Layout.Workload(ordinal)).
 			WithAdvice("%s, or deploy it first: %s", remedy.FixTemplate.WithText("revert the pod template"), deploy)
@@ -48,7 +48,7 @@ func CheckRevision(vnet *v1alpha1.ValidatorNetwork, states *workload.NodeStates,
 		return fault.New(fault.Refused, "%s cannot be restarted with its revision %s", displayName, revision).
 			Because("%s would meanwhile give that revision to every lost pod, including pods whose data a later binary may have migrated",
 				states.Layout.Workload(ordinal)).
-			WithAdvice("deploy the pod template first: %s", remedy.Roll(states.Layout.Name(ordinal)))
+			WithAdvice("deploy the pod template first: %s", remedy.RollOutdated(states.Layout.Name(ordinal)))
 	}
 	if revision == state.PodRevision {
 		return nil
@@ -118,7 +118,7 @@ func checkRevisionBeforeJoin(vnet *v1alpha1.ValidatorNetwork, observed *census.C
 	revision, isJailed := observed.NodeStates.ByOrdinal[validator.Ordinal].PodRevision, validator.StakingRecord.Status == chain.Jailed
 	if isJailed && observed.NodeStates.ByOrdinal[validator.Ordinal].IsOutdated && network.IsRevisionFailed(vnet, revision) {
 		return fault.New(fault.Refused, "the pod of %s has a pod template with which a validator did not sign", observed.DisplayName(validator.Ordinal)).
-			WithAdvice("deploy the current template first: %s", remedy.Roll(observed.NodeStates.Layout.Name(validator.Ordinal)))
+			WithAdvice("deploy the current template first: %s", remedy.RollOutdated(observed.NodeStates.Layout.Name(validator.Ordinal)))
 	}
 	// anyMemberSignsWith works only in a shared StatefulSet. With a StatefulSet for each validator, the same edit of the pod
 	// templates gives every validator a different revision, so no other validator ever has this revision. In that
@@ -133,9 +133,9 @@ func checkRevisionBeforeJoin(vnet *v1alpha1.ValidatorNetwork, observed *census.C
 	if validator.IsStaked() && !isJailed || knownToWork || !network.IsRevisionFailed(vnet, revision) {
 		return nil
 	}
-	refusal, deploy := "is not staked, because another validator", remedy.Roll()
+	refusal, deploy := "is not staked, because another validator", remedy.RollOutdated()
 	if isJailed { // without it, the others may have no margin for their restarts
-		refusal, deploy = "is not unjailed, because a validator", remedy.Roll(observed.NodeStates.Layout.Name(validator.Ordinal))
+		refusal, deploy = "is not unjailed, because a validator", remedy.RollOutdated(observed.NodeStates.Layout.Name(validator.Ordinal))
 	}
 	return fault.New(fault.Refused, "%s %s did not sign with its pod template", observed.DisplayName(validator.Ordinal), refusal).
 		WithAdvice("%s, and deploy it before you repeat this command: %s", remedy.FixTemplate.WithText("fix or revert the pod template"), deploy)
@@ -161,7 +161,7 @@ func checkImageBeforeStake(vnet *v1alpha1.ValidatorNetwork, observed *census.Cen
 				observed.DisplayName(validator.Ordinal), image, entry.Name).
 				WithAdvice("%s, name the new image in spec.upgrades, and restart the node before you repeat this command: %s",
 					remedy.UseCurrentImage.WithText("restore the current image in the pod template"),
-					remedy.Roll(observed.NodeStates.Layout.Name(validator.Ordinal)))
+					remedy.RollOutdated(observed.NodeStates.Layout.Name(validator.Ordinal)))
 		}
 	}
 	return nil

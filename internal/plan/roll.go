@@ -29,6 +29,13 @@ type RollingRestart struct {
 	Followers []string `json:"followers,omitempty"`
 	// DeploysTemplate is true if the pods get the current pod template. Otherwise each pod keeps its revision.
 	DeploysTemplate bool `json:"fresh"`
+	// OnlyOutdated is true if Ordinals are the nodes whose pod template or ConfigMaps have changed, and HasNames if the user has limited them.
+	OnlyOutdated bool `json:"outdated,omitempty"`
+	HasNames     bool `json:"named,omitempty"`
+	// OmitsFollowers is true if an outdated follower is left out, so that the roll must not succeed.
+	OmitsFollowers bool `json:"omits,omitempty"`
+	// IsIdle is true if no node was outdated, and the run had no restart to finish. Such a run changes nothing, and so verifies nothing.
+	IsIdle bool `json:"idle,omitempty"`
 	// NoRollback is true if a validator keeps the new template even if it does not sign with it.
 	NoRollback bool `json:"noRollback,omitempty"`
 	// AllowPause is true if the user who started the roll has accepted pauses in block production. A later run that
@@ -55,7 +62,10 @@ func (r RollingRestart) RemainingNodes(observed *census.Census) (remaining roste
 	for _, ordinal := range r.Ordinals {
 		state := observed.NodeStates.ByOrdinal[ordinal]
 		done := state.Pod != nil && state.Pod.DeletionTimestamp == nil && state.Pod.CreationTimestamp.After(r.NewestPodCreatedAt)
-		if r.DeploysTemplate {
+		switch {
+		case r.OnlyOutdated && r.DeploysTemplate: // a node that has the template may still lack a ConfigMap
+			done = done && !state.IsOutdated
+		case r.DeploysTemplate:
 			done = state.Pod != nil && !state.IsOutdated
 		}
 		if !done {
@@ -150,15 +160,40 @@ func NewRollingRestart(vnet *v1alpha1.ValidatorNetwork, observed *census.Census,
 		roll.Ordinals = observed.NodeStates.NodesOf(desired).Without(StoppedAfterHandover(vnet, observed.NodeStates)).
 			Union(RunningFollowers(observed.NodeStates))
 	}
-	if roll.DeploysTemplate {
-		roll.TemplatesHash = observed.NodeStates.TemplatesHash(roll.Ordinals)
+	return roll.startingFrom(observed.NodeStates)
+}
+
+// NewOutdatedRestart selects the nodes that lack their pod template, or are among staleNodes. If there are named nodes, it selects no others.
+func NewOutdatedRestart(vnet *v1alpha1.ValidatorNetwork, observed *census.Census, desired, named, staleNodes roster.Ordinals) RollingRestart {
+	roll, candidates := RollingRestart{OnlyOutdated: true, HasNames: len(named) > 0}, named
+	if len(named) == 0 {
+		candidates = NodesToUpdate(vnet, observed, desired).Union(RunningFollowers(observed.NodeStates))
 	}
-	for _, state := range observed.NodeStates.ByOrdinal {
-		if state.Pod != nil && state.Pod.CreationTimestamp.After(roll.NewestPodCreatedAt) {
-			roll.NewestPodCreatedAt = state.Pod.CreationTimestamp.Time
+	for _, ordinal := range candidates {
+		if isOutdated := observed.NodeStates.ByOrdinal[ordinal].IsOutdated; isOutdated || staleNodes.Has(ordinal) {
+			roll.Ordinals, roll.DeploysTemplate = append(roll.Ordinals, ordinal), roll.DeploysTemplate || isOutdated
 		}
 	}
-	return roll
+	return roll.startingFrom(observed.NodeStates)
+}
+
+// startingFrom returns the roll with the templates and the pods that precede its first restart.
+func (r RollingRestart) startingFrom(states *workload.NodeStates) RollingRestart {
+	if r.DeploysTemplate {
+		r.TemplatesHash = states.TemplatesHash(r.Ordinals)
+	}
+	for _, state := range states.ByOrdinal {
+		if state.Pod != nil && state.Pod.CreationTimestamp.After(r.NewestPodCreatedAt) {
+			r.NewestPodCreatedAt = state.Pod.CreationTimestamp.Time
+		}
+	}
+	return r
+}
+
+// IsIdleRoll reports whether an operation is a roll of the outdated nodes that has found none.
+func IsIdleRoll(op *v1alpha1.Operation) bool {
+	recorded, err := FromStatus(op)
+	return err == nil && recorded.RollingRestart != nil && recorded.RollingRestart.IsIdle && op.Type == operation.Roll
 }
 
 // NextRestart returns the nodes among remaining that may restart now, or a description of what to wait for. The order

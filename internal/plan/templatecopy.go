@@ -111,5 +111,5 @@ func CheckCopySourceDeployed(vnet *v1alpha1.ValidatorNetwork, states *workload.N
 	}
 	return fault.New(fault.Refused, "%s would get the pending pod template of StatefulSet %s, with which no validator has signed",
 		states.Layout.DisplayName(ordinal), vnet.Spec.Workload.Template).
-		WithAdvice("%s, or deploy it first: %s", remedy.FixTemplate.WithText("revert the pod template"), remedy.Roll())
+		WithAdvice("%s, or deploy it first: %s", remedy.FixTemplate.WithText("revert the pod template"), remedy.RollOutdated())
 }

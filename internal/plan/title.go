@@ -97,6 +97,7 @@ func (p *Plan) rollValues(layout roster.Layout) operation.Values {
 		names = p.Request.Names
 	case p.RollingRestart == nil:
 		return nil
+	case p.RollingRestart.OnlyOutdated && !p.RollingRestart.HasNames:
 	case len(roster.WithoutFollowers(p.RollingRestart.Ordinals)) < p.DesiredCount:
 		names = layout.Names(p.RollingRestart.WithCurrentOrdinals(layout).Ordinals)
 		if len(names) == 0 && len(p.RollingRestart.Ordinals) > 0 {
@@ -106,6 +107,7 @@ func (p *Plan) rollValues(layout roster.Layout) operation.Values {
 	return operation.Values{
 		operation.ParamNames: strings.Join(names, ","), operation.ParamNoRollback: strconv.FormatBool(p.noRollback()),
 		operation.ParamAllowPause: strconv.FormatBool(p.Pause != nil),
+		operation.ParamOutdated:   strconv.FormatBool(p.Request != nil && p.Request.OnlyOutdated || p.RollingRestart != nil && p.RollingRestart.OnlyOutdated),
 	}
 }
 

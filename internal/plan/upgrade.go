@@ -13,6 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -73,7 +74,7 @@ func (a UpgradeSelection) Select() (chain.Upgrade, error) {
 	}
 	return chain.Upgrade{}, fault.New(fault.Config, "the chain has no upgrade planned; it is at height %d", a.Head).
 		WithAdvice("wait until the proposal has passed, add --propose NAME to vote with your own validators, or add --halt-height for an upgrade without a vote; "+
-			"to deploy a pod template that needs no upgrade height, run: %s", remedy.Roll())
+			"to deploy a pod template that needs no upgrade height, run: %s", remedy.RollOutdated())
 }
 
 // MakeUpgrade plans an upgrade of the nodes that scope lists. A pod is replaced if it lacks the given image, which can
@@ -112,7 +113,7 @@ func MakeUpgrade(observed *census.Census, scope roster.Ordinals, upgrade chain.U
 		case !hasBegun:
 			return nil, fault.New(fault.Config, "%s is at height %d, and has already passed the upgrade at height %d",
 				observed.DisplayName(ordinal), v.Node.Height, upgrade.Height).
-				WithAdvice("to deploy a new pod template after the upgrade, run: %s", remedy.Roll())
+				WithAdvice("to deploy a new pod template after the upgrade, run: %s", remedy.RollOutdated())
 		}
 	}
 	if p.Empty() && len(switchingInPlace) > 0 {
@@ -128,7 +129,7 @@ func MakeUpgrade(observed *census.Census, scope roster.Ordinals, upgrade chain.U
 		return nil, fault.New(fault.Config, "there is nothing to deploy for upgrade %s at height %d: all pods have the current pod template, with image %s",
 			strconv.Quote(upgrade.Name), upgrade.Height, details.PreviousImage).
 			WithAdvice("specify the new image, %s; if cosmovisor switches the binary, set spec.workload.cosmovisor to true",
-				imageInTemplateAdvice(observed.NodeStates.Layout))
+				imageInTemplateAdvice(observed.NodeStates))
 	}
 	if blocksLeft := upgrade.Height - observed.Height; blocksLeft > 0 && observed.BlockInterval > 0 {
 		p.EstimatedDuration = census.FormatBlocks(int(blocksLeft), observed.BlockInterval)
@@ -187,9 +188,9 @@ func (p *Plan) UpgradesInPlace() bool {
 
 // imageInTemplateAdvice returns the part of an error message that explains whether the new image can be put into the pod
 // template in advance.
-func imageInTemplateAdvice(layout roster.Layout) string {
-	if layout.HasDeployments() {
-		return "and do not put it in a Deployment, which would start it immediately"
+func imageInTemplateAdvice(states *workload.NodeStates) string {
+	if slices.ContainsFunc(states.ExpectedNodes(), func(ordinal int) bool { return states.ByOrdinal[ordinal].CanPause }) {
+		return "and do not put it in a Deployment that is not paused, which would start it immediately"
 	}
 	return "or put it in the pod template, which is not deployed before the height"
 }

@@ -117,7 +117,7 @@ func RulesForValidators(vnet *v1alpha1.ValidatorNetwork, layout roster.Layout, o
 	deploymentRules := ruleForNames("apps", "deployments", deployments, "patch")
 	if len(deploymentRules) > 0 { // a Deployment's revisions are in ReplicaSets, whose names are not known in advance
 		deploymentRules = append(deploymentRules,
-			ruleForAllObjects("apps", "deployments", "get", "list"), ruleForAllObjects("apps", "replicasets", "get", "list"))
+			ruleForAllObjects("apps", "deployments", "get", "list", "watch"), ruleForAllObjects("apps", "replicasets", "get", "list"))
 	}
 	return slices.Concat(
 		ruleForNames("apps", "statefulsets", statefulSets, "patch"),

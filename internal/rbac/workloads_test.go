@@ -21,6 +21,6 @@ func TestEachKindOfWorkloadGetsOnlyItsPermissions(t *testing.T) {
 		rules = append(rules, fmt.Sprint(r.Verbs, r.Resources, r.ResourceNames))
 	}
 	require.Equal(t, []string{
-		"[patch] [deployments] [rpc]", "[get list] [deployments] []", "[get list] [replicasets] []", "[delete] [pods] [seed]", "[patch] [configmaps] [chain-settings]",
+		"[patch] [deployments] [rpc]", "[get list watch] [deployments] []", "[get list] [replicasets] []", "[delete] [pods] [seed]", "[patch] [configmaps] [chain-settings]",
 	}, rules)
 }

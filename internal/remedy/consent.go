@@ -16,6 +16,9 @@ func (a Advice) WithConsentFlagsFrom(interrupted Command) Advice {
 		case suggested.External: // the command is not about this network, so nothing is copied
 		case suggested.HasSameTypeAndName(Roll()): // the roll command finishes the interrupted restarts of any operation
 			copiedParameters = []string{operation.ParamAllowPause, operation.ParamNoRollback}
+			if suggested.Values[mainArgument] == "" && interrupted.Values[operation.ParamOutdated] != "" { // or it could restart every node
+				copiedParameters = append(copiedParameters, operation.ParamOutdated)
+			}
 		case suggested.HasSameTypeAndName(interrupted) && suggested.Values[mainArgument] == interrupted.Values[mainArgument]:
 			copiedParameters = []string{operation.ParamAllowPause, operation.ParamAbandonDelegations, operation.ParamKeepOld}
 		}

@@ -36,6 +36,11 @@ func On(op string, names ...string) Command {
 // Roll restarts the named validators. Without names, it restarts all validators.
 func Roll(names ...string) Command { return On(operation.Roll, names...) }
 
+// RollOutdated deploys a staged change, to the named nodes or to all nodes that lack it.
+func RollOutdated(names ...string) Command {
+	return Roll(names...).WithParameter(operation.ParamOutdated, true)
+}
+
 // Remove unstakes validators.
 func Remove(names ...string) Command { return On(operation.Remove, names...) }
 

@@ -81,8 +81,7 @@ func (l Layout) HasPodTemplate(ordinal int) bool {
 // LacksPodTemplate is the opposite of HasPodTemplate, for use with functions such as slices.DeleteFunc.
 func (l Layout) LacksPodTemplate(ordinal int) bool { return !l.HasPodTemplate(ordinal) }
 
-// HasDeployments reports whether any node runs in a Deployment. Editing a Deployment's pod template restarts the pod
-// immediately, so a user cannot prepare a template there for Rollcall to deploy later.
+// HasDeployments reports whether any node runs in a Deployment.
 func (l Layout) HasDeployments() bool {
 	return slices.ContainsFunc(l.NamedNodes(), func(node int) bool { return l.Workload(node).Kind == Deployment })
 }

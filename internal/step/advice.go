@@ -46,9 +46,10 @@ func (s *Session) expandCommand(suggested remedy.Command) remedy.Advice {
 	return suggested.Advice()
 }
 
-// consentFlags holds the flags by which a user accepts a risk. Every step must repeat these flags in the commands that
+// consentFlags holds the flags by which a user accepts a risk, or limits the run. Every step must repeat these flags in the commands that
 // it suggests. Only some steps have them in their own configuration, so they are loaded separately.
 type consentFlags struct {
+	Outdated           bool
 	NoRollback         bool `split_words:"true"`
 	AbandonDelegations bool `split_words:"true"`
 	KeepOld            bool `split_words:"true"`
@@ -62,7 +63,8 @@ func (s *Session) thisRunCommand() remedy.Command {
 	}
 	result := remedy.On(string(s.Common.Operation), s.Common.Names...).WithParameter(operation.ParamValidators, s.Common.Wanted).
 		WithParameter(operation.ParamAllowPause, s.MayPauseChain()).WithParameter(operation.ParamNoRollback, flags.NoRollback).
-		WithParameter(operation.ParamAbandonDelegations, flags.AbandonDelegations).WithParameter(operation.ParamKeepOld, flags.KeepOld)
+		WithParameter(operation.ParamAbandonDelegations, flags.AbandonDelegations).WithParameter(operation.ParamKeepOld, flags.KeepOld).
+		WithParameter(operation.ParamOutdated, flags.Outdated)
 	// Suppose that a user starts a rolling restart with --no-rollback, and that run is interrupted. The run that
 	// resumes it automatically has no flags of its own, so take the flag from the plan in the status. If a user starts
 	// a new run instead, that run also continues the plan. But the flag is then not taken from the plan, because this

@@ -512,6 +512,7 @@ spec:
               command: [run]
               env:
                 - {name: ROLLCALL_OPERATION, value: roll}
+                - {name: ROLLCALL_OUTDATED, value: "false"}
                 - {name: ROLLCALL_NO_ROLLBACK, value: "false"}
                 - {name: ROLLCALL_LOCK_WAIT, value: 10m}
                 - {name: ROLLCALL_READY_TIMEOUT, value: 10m}

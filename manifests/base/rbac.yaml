@@ -32,6 +32,10 @@ rules:
   - apiGroups: [""]
     resources: [persistentvolumeclaims, services]
     verbs: [get]
+  # The guard protects the Services that lead to a validator.
+  - apiGroups: [""]
+    resources: [services]
+    verbs: [list]
   # A rollback restores no ConfigMap that another workload uses.
   - apiGroups: [apps]
     resources: [deployments, daemonsets]

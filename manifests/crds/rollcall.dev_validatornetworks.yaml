@@ -1659,6 +1659,64 @@ spec:
                 maxItems: 1000
                 type: array
                 x-kubernetes-list-type: atomic
+              needs:
+                description: Needs has the other objects that the admission policy
+                  protects.
+                properties:
+                  followers:
+                    description: Followers are the followers through which the validators
+                      are connected.
+                    items:
+                      type: string
+                    maxItems: 256
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  nodes:
+                    description: Nodes lists each needed object once, under the first
+                      node that needs it.
+                    items:
+                      description: NodeNeeds lists objects that a node needs.
+                      properties:
+                        cluster:
+                          description: Cluster is the member cluster that has the
+                            objects, if the nodes run in several clusters.
+                          maxLength: 63
+                          type: string
+                        name:
+                          description: Name is the node's name.
+                          maxLength: 265
+                          type: string
+                        objects:
+                          description: Objects are pvc/NAME, secret/NAME, cm/NAME,
+                            svc/NAME or sa/NAME.
+                          items:
+                            type: string
+                          type: array
+                          x-kubernetes-list-type: atomic
+                      required:
+                      - name
+                      - objects
+                      type: object
+                    maxItems: 2256
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  operatedWorkloads:
+                    description: OperatedWorkloads are the workloads that a Kubernetes
+                      operator owns, which the admission policy does not protect.
+                    items:
+                      type: string
+                    maxItems: 2256
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  workloadsWithoutPods:
+                    description: WorkloadsWithoutPods are the needed workloads that
+                      have no pod, and may therefore be created in any form.
+                    items:
+                      type: string
+                    maxItems: 2256
+                    type: array
+                    x-kubernetes-list-type: atomic
+                type: object
               observedGeneration:
                 description: ObservedGeneration is the generation of the spec that
                   this status reflects.
@@ -2723,13 +2781,31 @@ spec:
                   description: WorkloadStatus specifies which pods of a workload the
                     admission policy protects.
                   properties:
+                    cluster:
+                      description: Cluster is the member cluster that has the workload,
+                        if the nodes run in several clusters.
+                      maxLength: 63
+                      type: string
+                    firstPod:
+                      description: FirstPod is the lowest ordinal of a pod that the
+                        network needs.
+                      format: int32
+                      type: integer
+                    follower:
+                      description: Follower is the name of the follower in that pod.
+                      maxLength: 265
+                      type: string
+                    hasOnePod:
+                      description: HasOnePod is true if a second pod would have the
+                        same consensus key.
+                      type: boolean
                     name:
                       description: Name is statefulset/NAME or deployment/NAME.
                       maxLength: 265
                       type: string
                     neededPods:
-                      description: NeededPods is the highest pod ordinal of a bonded
-                        validator, plus one.
+                      description: NeededPods is the highest ordinal of such a pod,
+                        plus one.
                       format: int32
                       type: integer
                     quorumPods:
@@ -2738,7 +2814,8 @@ spec:
                       format: int32
                       type: integer
                     validator:
-                      description: Validator is the name of that validator.
+                      description: Validator is the name of the bonded validator in
+                        that pod.
                       maxLength: 265
                       type: string
                   required:

@@ -33,6 +33,7 @@ import (
 type Config struct {
 	step.Common
 	upgrade.Target
+	Outdated   bool          `desc:"for a roll: restart only the nodes whose pod template or ConfigMaps have changed"`
 	NoRollback bool          `split_words:"true" desc:"for a roll: keep the new pod template on a validator that does not resume signing; use it for releases that migrate data"`
 	LockWait   time.Duration `split_words:"true" default:"0s" desc:"how long to wait if another run holds the lock; 0s tries once"`
 	AfterToken int64         `split_words:"true" desc:"fencing token on which this run was planned; the step exits with code 3 if another run has held the lock since"`
@@ -90,7 +91,9 @@ func acquire(ctx context.Context, s *step.Session, cfg Config) (step.Result, err
 	// A resumed run must not record a request. It is started without validator names, and a later run would read a
 	// request without names as a request for all validators.
 	if !cfg.Resume {
-		op.Plan = plan.Request{Names: cfg.Names, Image: cfg.Image, Height: cfg.Height, HaltHeight: cfg.HaltHeight, NoRollback: cfg.NoRollback}.Encode(op.Type)
+		op.Plan = plan.Request{
+			Names: cfg.Names, Image: cfg.Image, Height: cfg.Height, HaltHeight: cfg.HaltHeight, NoRollback: cfg.NoRollback, OnlyOutdated: cfg.Outdated,
+		}.Encode(op.Type)
 	}
 	n, err := s.Store.UpdateStatus(ctx, heldLock.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
 		// The automatic repairs in the watcher Deployment all have the same run UID, so a new repair must not be

@@ -31,7 +31,7 @@ func checkOwnership(ctx context.Context, s *step.Session) error {
 				return fault.New(fault.Refused, "%s %s/%s belongs to ValidatorNetwork %s, so %s must not manage it",
 					workloadID.Kind, otherNetwork.Namespace, workloadID.Name, otherNetwork.Name, s.Network.Name).
 					WithAdvice("correct spec.workload of %s, or delete the obsolete network: %s",
-						s.Network.Name, remedy.Kubectl("delete vnet NAME").InNamespace(otherNetwork.Namespace))
+						s.Network.Name, remedy.DeleteNetwork(otherNetwork.Namespace, "NAME"))
 			}
 		}
 	}

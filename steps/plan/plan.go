@@ -34,6 +34,7 @@ type Config struct {
 	resync.Source
 	readiness.Timeouts
 	Yes          bool                   `desc:"for a resync: confirms that the previous chain data is deleted"`
+	Outdated     bool                   `desc:"for a roll: restart only the nodes whose pod template or ConfigMaps have changed"`
 	NoRollback   bool                   `split_words:"true" desc:"for a roll: keep the new pod template on a validator that does not sign with it, for releases that migrate data"`
 	AtOnce       operation.RestartLimit `split_words:"true" default:"1" desc:"for a roll: maximum number of concurrent restarts, or auto"`
 	OldIsStopped bool                   `split_words:"true" desc:"for a handover: confirms that the remote signer that had the key is stopped and cannot sign again"`
@@ -98,7 +99,7 @@ func planScale(ctx context.Context, s *step.Session, cfg Config) (step.Result, e
 }
 
 func planRoll(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
-	return roll.Plan(ctx, s, cfg.planningOptions(), roll.Request{AtOnce: cfg.AtOnce, NoRollback: cfg.NoRollback})
+	return roll.Plan(ctx, s, cfg.planningOptions(), roll.Request{AtOnce: cfg.AtOnce, NoRollback: cfg.NoRollback, OnlyOutdated: cfg.Outdated})
 }
 
 func planUpgrade(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {

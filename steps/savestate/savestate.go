@@ -29,6 +29,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/step/needs"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
 )
@@ -47,20 +48,22 @@ func save(ctx context.Context, s *step.Session, _ Config) (step.Result, error) {
 	if err := cmp.Or(checkNoSurplus(s, observed), checkNoShortfall(s, observed), checkNoManualChange(s, observed)); err != nil {
 		return step.Result{}, err
 	}
-	if err := removeObsoletePin(ctx, s, observed); err != nil {
+	if err := restorePause(ctx, s, observed); err != nil {
 		return step.Result{}, err
 	}
+	needed := observeNeeds(ctx, s, observed)
 	var msg string
 	// The write carries the lock's fencing token, so it is rejected if a later holder of the lock has already written.
 	vnet, err := s.Store.UpdateStatus(ctx, s.LockHold.Token(), func(vnet *v1alpha1.ValidatorNetwork) bool {
 		network.RecordCensus(vnet, observed)
+		vnet.Status.Needs = needed
 		subject := operation.Get(s.Common.Operation).HeadlineWithUnit(len(s.DesiredValidators))
 		msg = fmt.Sprintf("%s done at height %d: %d bonded, %d signing", subject, observed.Height, vnet.Status.Bonded, vnet.Status.Signing)
 		network.CompleteOperation(vnet, s.Common.RunUID, s.Step, msg, s.Now())
 		network.RecordOutcome(vnet, s.Common.RunUID, observed.Height)
-		if s.Common.Repair || s.Common.Resume {
+		if s.Common.Repair || s.Common.Resume || plan.IsIdleRoll(vnet.Status.LastOperation) {
 			// CompleteOperation has cleared the condition Stalled, which reports a failure that needs a user. But an
-			// automatic run can succeed without fixing that failure. Set the condition again if the validator that
+			// automatic or idle run can succeed without fixing that failure. Set the condition again if the validator that
 			// caused the failure still does not sign.
 			network.RestoreStalledCondition(vnet)
 		}
@@ -75,11 +78,23 @@ func save(ctx context.Context, s *step.Session, _ Config) (step.Result, error) {
 		return step.Result{}, err
 	}
 	s.Network = vnet
+	s.LogNeedsError(workload.LabelGuarded(ctx, s.Clients, observed.NodeStates, network.NeededNodes(vnet)))
 	if err := copyConfigMaps(ctx, s, observed); err != nil {
 		s.Warn(remedy.New("a rollback could not restore the nodes' ConfigMaps: %s", step.ErrorAdvice(err)))
 	}
 	s.RecordEvent(ctx, network.EventNormal, v1alpha1.EventSucceeded, msg)
 	return step.Result{Message: msg}, nil
+}
+
+// observeNeeds returns what the guard must protect after this run, so that a removed validator or a replaced ConfigMap can be deleted at once.
+func observeNeeds(ctx context.Context, s *step.Session, observed *census.Census) *v1alpha1.Needs {
+	s.ReadMeshForFollowerRestart(ctx, observed, observed.NodeStates.Layout.Followers())
+	checker := s.RestartChecker(observed.NodeStates)
+	checker.Network = s.Network.DeepCopy()
+	network.RecordCensus(checker.Network, observed)
+	needed, _, err := needs.Observe(ctx, checker, needs.Followers(s.Network, observed.NodeStates.Layout, observed))
+	s.LogNeedsError(err)
+	return needed
 }
 
 // copyConfigMaps keeps the ConfigMaps with which the pods that this run has started work, for a later rollback.
@@ -97,11 +112,11 @@ func copyConfigMaps(ctx context.Context, s *step.Session, observed *census.Censu
 	return err
 }
 
-// removeObsoletePin ends an OnDelete strategy that a restart had to leave, because its last pod was not ready yet. Under
-// that strategy, a lost pod would get the next edit of the pod template without a trial.
-func removeObsoletePin(ctx context.Context, s *step.Session, observed *census.Census) error {
+// restorePause pauses the rollouts that a restart had to leave under OnDelete or resumed, because its last pod was not ready yet.
+// A pod would otherwise get the next edit of the pod template without a trial.
+func restorePause(ctx context.Context, s *step.Session, observed *census.Census) error {
 	for _, node := range observed.NodeStates.ByOrdinal {
-		if node.CanUnpin {
+		if node.CanUnpin || node.CanPause && s.Network.PausesRollouts() {
 			_, err := gate.New(s, readiness.Timeouts{}).PauseRollouts(ctx)
 			return err
 		}

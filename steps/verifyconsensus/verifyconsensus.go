@@ -47,6 +47,9 @@ var Step = step.New("verify-consensus", "verify the consensus set from block sig
 	step.RequiresLock("nothing to verify"), step.AllowStandalone)
 
 func verify(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
+	if s.LockHold != nil && plan.IsIdleRoll(s.Network.Status.LastOperation) {
+		return step.Result{Message: "nothing to verify, because no node was restarted"}, nil
+	}
 	desired, requiredStreak := s.DesiredValidators, census.RequiredSignedBlocks(s.Network)
 	state := verification{
 		session: s, requiredStreak: requiredStreak, newOrdinals: newcomers(s, desired),

@@ -26,7 +26,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// startInformers starts the informers for the ValidatorNetwork, the StatefulSets and the pods, and waits until their
+// startInformers starts the informers for the ValidatorNetwork, the workloads and the pods, and waits until their
 // caches have synced. Each relevant change then triggers a reconciliation.
 func (w *watcher) startInformers(ctx context.Context) error {
 	n, err := w.readInitialNetwork(ctx)
@@ -58,9 +58,6 @@ func (w *watcher) startInformers(ctx context.Context) error {
 	}
 	// If all chain nodes are in one StatefulSet, watch only that StatefulSet and its pods. Separate workloads share no
 	// name or label, so for them watch the whole namespace; an unrelated event only costs one reconciliation.
-	//
-	// Some chain nodes may run in a Deployment. Deployments need no informer, because each change of their pod template
-	// or replicas also changes a pod.
 	setFilter, podFilter := func(*metav1.ListOptions) {}, func(*metav1.ListOptions) {}
 	if set := workloads.SharedStatefulSet; set != nil && len(workloads.Layout.AuxiliaryNodes()) == 0 {
 		setFilter = filterByName(set.Name)
@@ -70,32 +67,21 @@ func (w *watcher) startInformers(ctx context.Context) error {
 	pods := informers.NewSharedInformerFactoryWithOptions(client, 0, informers.WithNamespace(namespace), informers.WithTweakListOptions(podFilter))
 	networks := dynamicinformer.NewFilteredDynamicSharedInformerFactory(dynamicClient, 0, namespace, filterByName(n.Name))
 
+	handler := w.changeHandler()
 	var synced []cache.InformerSynced
 	for _, informer := range []cache.SharedIndexInformer{
 		sets.Apps().V1().StatefulSets().Informer(), pods.Core().V1().Pods().Informer(), networks.ForResource(v1alpha1.NetworkResource).Informer(),
 	} {
-		registration, err := informer.AddEventHandler(cache.ResourceEventHandlerFuncs{
-			AddFunc: func(any) { w.onChange() },
-			DeleteFunc: func(o any) {
-				if pod, ok := o.(*corev1.Pod); ok {
-					w.onPodStopped(pod)
-				}
-				w.onChange()
-			},
-			UpdateFunc: func(before, after any) {
-				current, _ := after.(*corev1.Pod)
-				if previous, _ := before.(*corev1.Pod); workload.IsReady(previous) && !workload.IsReady(current) {
-					w.onPodStopped(current)
-				}
-				if !reflect.DeepEqual(relevantFields(before), relevantFields(after)) {
-					w.onChange()
-				}
-			},
-		})
+		registration, err := informer.AddEventHandler(handler)
 		if err != nil {
 			return err
 		}
 		synced = append(synced, registration.HasSynced)
+	}
+	if roster.LayoutOf(n).HasDeployments() { // nothing waits for this cache, because the permission is in the network's Role, which may be outdated
+		if _, err := sets.Apps().V1().Deployments().Informer().AddEventHandler(handler); err != nil {
+			return err
+		}
 	}
 	sets.Start(ctx.Done())
 	pods.Start(ctx.Done())
@@ -104,6 +90,28 @@ func (w *watcher) startInformers(ctx context.Context) error {
 		w.ready.Store(true)
 	}
 	return w.startDrainInformers(ctx, config, client)
+}
+
+// changeHandler triggers a reconciliation after each relevant change of an object.
+func (w *watcher) changeHandler() cache.ResourceEventHandler {
+	return cache.ResourceEventHandlerFuncs{
+		AddFunc: func(any) { w.onChange() },
+		DeleteFunc: func(o any) {
+			if pod, ok := o.(*corev1.Pod); ok {
+				w.onPodStopped(pod)
+			}
+			w.onChange()
+		},
+		UpdateFunc: func(before, after any) {
+			current, _ := after.(*corev1.Pod)
+			if previous, _ := before.(*corev1.Pod); workload.IsReady(previous) && !workload.IsReady(current) {
+				w.onPodStopped(current)
+			}
+			if !reflect.DeepEqual(relevantFields(before), relevantFields(after)) {
+				w.onChange()
+			}
+		},
+	}
 }
 
 // startDrainInformers starts the informers for the budgets, and for the metadata of the objects that a node may need. Without them the
@@ -156,6 +164,8 @@ func relevantFields(object any) any {
 	switch object := object.(type) {
 	case *appsv1.StatefulSet:
 		return []any{workload.Replicas(object), object.Status.UpdateRevision}
+	case *appsv1.Deployment:
+		return []any{object.Status.ObservedGeneration, object.Status.UpdatedReplicas}
 	case *corev1.Pod:
 		return []any{object.UID, object.DeletionTimestamp != nil, workload.IsReady(object), workload.StartupProblem(object)}
 	case *unstructured.Unstructured:

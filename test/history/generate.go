@@ -23,7 +23,7 @@ var (
 
 // IsCommand reports whether the kind runs an operation.
 func (k Kind) IsCommand() bool {
-	return k == Move || k == UpgradeProposed || k == RollCrashingOne || k == RollStarved ||
+	return k == Move || k == UpgradeProposed || k == RollCrashingOne || k == RollStarved || k == RollOutdated ||
 		slices.Contains(commands, k) || slices.Contains(operatorCommands, k) || slices.Contains(recoveryCommands, k) || slices.Contains(worldCommands, k)
 }
 

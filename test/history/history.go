@@ -102,6 +102,7 @@ const (
 	Roll            Kind = "roll"
 	RollOne         Kind = "roll NAME"
 	RollOneKept     Kind = "roll NAME --no-rollback"
+	RollOutdated    Kind = "roll --outdated"
 	RollTemplate    Kind = "edit the template; roll"
 	RollCrashing    Kind = "set a template that crashes; roll"
 	RollSilent      Kind = "set a template that is ready and does not sign; roll"

@@ -124,7 +124,7 @@ var (
 			"CLUSTER", `(?P<cluster>[a-z])`, "OTHER", `(?P<other>[a-z])`,
 		)
 		texts := map[Kind]*regexp.Regexp{}
-		for _, k := range append(Kinds(), UpgradeProposed, RollCrashingOne, RollStarved, RollOneKept, ReorderAndForget, BreakImage, ResetManagers, SetWrongProbe, Nothing) {
+		for _, k := range append(Kinds(), UpgradeProposed, RollCrashingOne, RollStarved, RollOneKept, RollOutdated, ReorderAndForget, BreakImage, ResetManagers, SetWrongProbe, Nothing) {
 			pattern := placeholders.Replace(regexp.QuoteMeta(string(k)))
 			if strings.Contains(string(k), "NAME") {
 				pattern += `(?P<next> validator-\d+)?`

@@ -48,7 +48,10 @@ type ControlPlane struct {
 }
 
 // options of Start.
-type options struct{ dedicated bool }
+type options struct {
+	dedicated    bool
+	featureGates string
+}
 
 // Option changes what Start does.
 type Option func(*options)
@@ -56,6 +59,11 @@ type Option func(*options)
 // Dedicated asks for a control plane of the test's own, which ends with the
 // test. It costs 360 MB and some 7 s; several run side by side.
 func Dedicated() Option { return func(o *options) { o.dedicated = true } }
+
+// WithFeatureGates asks for a dedicated control plane whose API server has feature gates, such as "A=true".
+func WithFeatureGates(gates string) Option {
+	return func(o *options) { o.dedicated, o.featureGates = true, gates }
+}
 
 // shared is the test binary's own control plane, started by the first test
 // that asks.
@@ -89,7 +97,7 @@ func Start(t testing.TB, opts ...Option) *ControlPlane {
 		opt(&o)
 	}
 	if o.dedicated {
-		cp, err := start()
+		cp, err := start(o)
 		require.NoError(t, err, "start a control plane")
 		t.Cleanup(func() {
 			if err := cp.end(); err != nil {
@@ -101,7 +109,7 @@ func Start(t testing.TB, opts ...Option) *ControlPlane {
 	shared.mu.Lock()
 	defer shared.mu.Unlock()
 	if shared.cp == nil {
-		cp, err := start()
+		cp, err := start(o)
 		require.NoError(t, err, "start the shared control plane")
 		shared.cp = cp
 	}
@@ -110,7 +118,7 @@ func Start(t testing.TB, opts ...Option) *ControlPlane {
 
 // start runs "cluster up --foreground", which holds a control plane for as
 // long as its standard input is open.
-func start() (*ControlPlane, error) {
+func start(o options) (*ControlPlane, error) {
 	tool, err := findTool()
 	if err != nil {
 		return nil, err
@@ -122,7 +130,7 @@ func start() (*ControlPlane, error) {
 		stderr: &observe.Output{},
 		exited: make(chan struct{}),
 	}
-	cp.cmd = tool.command("up", "--control-plane", "--foreground", "--name=kubetest", "--state="+cp.state)
+	cp.cmd = tool.command("up", "--control-plane", "--foreground", "--name=kubetest", "--state="+cp.state, "--feature-gates="+o.featureGates)
 	cp.cmd.Stderr = cp.stderr
 	stdin, err := cp.cmd.StdinPipe()
 	if err != nil {

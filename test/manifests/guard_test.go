@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -19,6 +20,8 @@ import (
 	"k8s.io/client-go/util/retry"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/kube/admission"
 	"github.com/rollcall-dev/rollcall/test/kubetest"
 	"github.com/rollcall-dev/rollcall/test/observe"
 )
@@ -29,10 +32,11 @@ type guardedSite struct {
 	versions int
 }
 
-func newGuardedSite(t *testing.T, workloads string) *guardedSite {
+func newGuardedSite(t *testing.T, workloads string, options ...kubetest.Option) *guardedSite {
 	t.Helper()
-	s := &guardedSite{Site: kubetest.NewSite(t)}
+	s := &guardedSite{Site: kubetest.NewSite(t, options...)}
 	applyGuard(t, s.Site)
+	awaitGuard(t, s.Site)
 	s.CreateNetwork(t, "chain", map[string]any{
 		"chain": map[string]any{"chainID": "x-1", "rpc": "http://{pod}:26657"}, "stake": map[string]any{"amount": "1stake"},
 		"drift": map[string]any{"policy": "report"},
@@ -90,13 +94,14 @@ func TestTheGuardDeniesWhatWouldStopABondedValidator(t *testing.T) {
 	t.Parallel()
 	s := newGuardedSite(t, fiveOfSix+`,{"name":"statefulset/sentry"}`)
 	plugin := "kubectl rollcall -n " + s.NS + " --network chain"
+	const keepSix = "put replicas: 6 into the chart or the manifest, and replace a helm rollback with an upgrade to the earlier values; "
 	denials := map[string]string{
-		`"replicas":4`:           "from 6 to 4 would stop the bonded validator validator-4; put replicas: 6 into the chart or the manifest; to shrink the set, first run: " + plugin + " scale 4; in an",
-		`"replicas":null`:        "from 6 to 1 would stop the bonded validator validator-4; put replicas: 6 into the chart or the manifest; in an emergency",
+		`"replicas":4`:           "from 6 to 4 would stop the bonded validator validator-4; " + keepSix + "to shrink the set, first run: " + plugin + " scale 4; in an",
+		`"replicas":null`:        "from 6 to 1 would stop the bonded validator validator-4; " + keepSix + "in an emergency",
 		`"ordinals":{"start":1}`: "another spec.ordinals.start would delete pods of this StatefulSet; keep 0 in its manifest",
 		`"updateStrategy":null`:  "put updateStrategy: {type: RollingUpdate, rollingUpdate: {partition: 1000}} into the chart or the manifest",
 
-		`"updateStrategy":{"rollingUpdate":{"partition":5}},` + newImage: "deploy changes with: " + plugin + " roll",
+		`"updateStrategy":{"rollingUpdate":{"partition":5}},` + newImage: "deploy changes with: " + plugin + " roll --outdated",
 
 		`"replicas":5`: "", `"replicas":7`: "", newImage: "",
 		`"updateStrategy":{"rollingUpdate":{"partition":6}}`:                    "",
@@ -126,7 +131,7 @@ func TestARolloutThatWasNeverPausedDeploysNothingUnlessTheUserOptsOut(t *testing
 	t.Parallel()
 	s := newGuardedSite(t, fiveOfSix)
 	s.CreateStatefulSet(t, "validator", 5, map[string]string{"app": "validator"})
-	require.ErrorContains(t, s.try(t, "validator", `{"spec":{`+newImage+`}}`), "annotate vnet chain rollcall.dev/automatic-rollouts=true")
+	require.ErrorContains(t, s.try(t, "validator", `{"spec":{`+newImage+`}}`), "without a quorum check")
 	require.NoError(t, s.try(t, "validator", `{"spec":{"replicas":6}}`))
 	s.patchNetwork(t, `{"metadata":{"annotations":{"rollcall.dev/automatic-rollouts":"true"}}}`)
 	s.list(t, fiveOfSix)
@@ -178,7 +183,7 @@ func TestTheOverrideInADenialWorksOnce(t *testing.T) {
 
 func TestTheGuardProtectsADeployment(t *testing.T) {
 	t.Parallel()
-	s := newGuardedSite(t, `{"name":"deployment/bob","neededPods":1,"validator":"bob"}`)
+	s := newGuardedSite(t, `{"name":"deployment/bob","neededPods":1,"validator":"bob","hasOnePod":true}`)
 	s.createPaused(t, "bob", 1)
 	set, deployments := s.StatefulSet(t, "bob"), s.Admin().AppsV1().Deployments(s.NS)
 	_, err := deployments.Create(t.Context(), &appsv1.Deployment{
@@ -191,15 +196,26 @@ func TestTheGuardProtectsADeployment(t *testing.T) {
 	}
 	require.NoError(t, s.tryDelete(t, "bob"), "the StatefulSet of that name is not listed")
 	require.ErrorContains(t, deployments.Delete(t.Context(), "bob", metav1.DeleteOptions{}), "remove bob")
+	require.ErrorContains(t, change(`{"spec":{"replicas":2}}`, "scale"), "double-sign")
+	observe.Until(t, time.Minute, 50*time.Millisecond, "the Deployment's pod", func(context.Context) error {
+		if err := change(`{"spec":{` + newImage + `}}`); err == nil || !strings.Contains(err.Error(), "rollout pause deployment bob") {
+			return errors.Join(errors.New("no advice to pause"), err)
+		}
+		return change(`{"spec":{"paused":true}}`)
+	})
 	require.NoError(t, change(`{"spec":{`+newImage+`}}`))
+	require.ErrorContains(t, change(`{"spec":{"paused":false}}`), "roll --outdated")
 	require.NoError(t, change(emergencyPatch(t, change(`{"spec":{"replicas":0}}`, "scale"))))
 }
 
-func TestTheGuardEndsWithItsNetworkOrItsNamespace(t *testing.T) {
+func TestTheGuardEndsWithATeardownOrItsNamespace(t *testing.T) {
 	t.Parallel()
 	s := newGuardedSite(t, fiveOfSix)
-	require.NoError(t, s.Objects(v1alpha1.NetworkResource).Delete(t.Context(), "chain", metav1.DeleteOptions{}))
+	denial := s.Objects(v1alpha1.NetworkResource).Delete(t.Context(), "chain", metav1.DeleteOptions{})
+	s.Shell(t, printedCommand(t, denial, "annotate vnet"))
 	observe.Until(t, time.Minute, 50*time.Millisecond, "the end of the guard", func(context.Context) error { return s.tryDelete(t, "probe") })
+	require.NoError(t, s.try(t, "probe", `{"spec":{"updateStrategy":null,`+newImage+`}}`))
+	require.NoError(t, s.Objects(v1alpha1.NetworkResource).Delete(t.Context(), "chain", metav1.DeleteOptions{}))
 
 	// The finalizer keeps the network, so only the namespace's deletion can end the guard.
 	s = newGuardedSite(t, fiveOfSix)
@@ -210,6 +226,15 @@ func TestTheGuardEndsWithItsNetworkOrItsNamespace(t *testing.T) {
 		return err == nil && len(sets.Items) == 0
 	}, time.Minute, 200*time.Millisecond)
 	s.patchNetwork(t, `{"metadata":{"finalizers":null}}`)
+}
+
+// printedCommand returns the kubectl command in a denial that has the given words.
+func printedCommand(t *testing.T, denial error, words string) string {
+	t.Helper()
+	require.Error(t, denial)
+	command := regexp.MustCompile(`kubectl (-n \S+ )?` + words + ` [^;]*`).FindString(denial.Error())
+	require.NotEmpty(t, command, denial.Error())
+	return command
 }
 
 // emergencyPatch returns the patch of the kubectl command in a refusal.
@@ -228,18 +253,26 @@ func requireReplicas(t *testing.T, c kubernetes.Interface, ns, name string, want
 	require.Equal(t, want, s.Spec.Replicas)
 }
 
-// applyGuard installs the policy once for the shared API server.
+// applyGuard installs the policy once for each API server.
 func applyGuard(t *testing.T, s kubetest.Site) {
 	t.Helper()
-	s.NS = "" // the policy and its binding are cluster-scoped
-	guardInstallation.Do(func() {
-		for _, o := range kubetest.ReadManifest(t, root, "manifests", "cluster", "guard.yaml") {
-			s.Create(t, o)
+	once, _ := guardInstallations.LoadOrStore(s.ControlPlane, &sync.Once{})
+	once.(*sync.Once).Do(func() { require.NoError(t, admission.InstallGuard(t.Context(), s.Clients(t, "test"), nil)) })
+}
+
+// awaitGuard waits until the API server has loaded the last of the policies.
+func awaitGuard(t *testing.T, s kubetest.Site) {
+	t.Helper()
+	observe.Until(t, time.Minute, 50*time.Millisecond, "the last policy to take effect", func(ctx context.Context) error {
+		crds := kubetest.Site{ControlPlane: s.ControlPlane}.Objects(crdResource)
+		if err := crds.Delete(ctx, "deploymentlocks.rollcall.dev", metav1.DeleteOptions{DryRun: []string{metav1.DryRunAll}}); !kube.IsGuardDenial(err) {
+			return errors.Join(errors.New("no denial"), err)
 		}
+		return nil
 	})
 }
 
-var guardInstallation sync.Once
+var guardInstallations sync.Map
 
 func scale(t *testing.T, c kubernetes.Interface, ns, name string, replicas int32) error {
 	t.Helper()

@@ -65,6 +65,8 @@ func cases() []testCase {
 			tests: selection{packages: []string{"./test/localnet/..."}, tags: "chain"}},
 		{name: "lock-sample", tier: gate, setup: servers, flags: "-timeout 20m",
 			tests: selection{packages: []string{"./test/lock"}, tags: "integration"}},
+		{name: "guard", tier: gate, setup: servers, flags: "-timeout 20m",
+			tests: selection{packages: []string{"./test/manifests"}, tags: "integration,adopt"}},
 		// One of its chains has no pause between blocks, and starves any other chain.
 		{name: "steps-long", tier: gate, setup: servers, flags: "-parallel 1 -timeout 60m",
 			tests: selection{packages: steps, tags: "integration,long"}},

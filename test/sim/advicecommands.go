@@ -35,12 +35,13 @@ type request struct {
 	// further are the names before that of the action's validator.
 	further step.Names
 	// These are the parameters that no action has.
-	from, runAs                     string
-	keepOld, abandons, oldIsStopped bool
+	from, runAs                               string
+	keepOld, abandons, oldIsStopped, outdated bool
 }
 
 func (r request) String() string {
-	return fmt.Sprintf("%s %v from=%q run-as=%q keep-old=%t abandon-delegations=%t old-is-stopped=%t", r.Action, r.further, r.from, r.runAs, r.keepOld, r.abandons, r.oldIsStopped)
+	return fmt.Sprintf("%s %v from=%q run-as=%q keep-old=%t abandon-delegations=%t old-is-stopped=%t outdated=%t",
+		r.Action, r.further, r.from, r.runAs, r.keepOld, r.abandons, r.oldIsStopped, r.outdated)
 }
 
 func (r request) changesKey() bool { return r.Kind == history.Rotate || r.Kind == history.Handover }
@@ -164,6 +165,8 @@ func (w *world) setParameter(r *request, parameter, value string) {
 		r.from = value
 	case "oldIsStopped":
 		r.oldIsStopped = true
+	case operation.ParamOutdated:
+		r.outdated = true
 	case "runAs":
 		r.runAs = "1000"
 	case operation.ParamKeepOld:
@@ -223,6 +226,9 @@ func (w *world) typeCommand(r request) (j *job) {
 			j.variables["From"], j.variables["RunAs"], j.variables["KeepOld"] = r.from, r.runAs, r.keepOld
 		}
 		j.variables["OldIsStopped"] = r.oldIsStopped
+		if r.outdated {
+			w.limitToOutdated(j)
+		}
 		if r.abandons {
 			j.variables["AbandonDelegations"], w.confirmed = true, true
 		}

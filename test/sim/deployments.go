@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"encoding/json"
 	"reflect"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -23,6 +24,17 @@ func (w *world) applyWorkload(v *validator) error {
 	return v.cluster.Apply(cluster.Deployments, &appsv1.Deployment{ObjectMeta: set.ObjectMeta, Spec: appsv1.DeploymentSpec{
 		Selector: set.Spec.Selector, Template: set.Spec.Template, Strategy: appsv1.DeploymentStrategy{Type: appsv1.RecreateDeploymentStrategyType},
 	}}, gitOps)
+}
+
+// editDeployments stages a template in the Deployments that are paused. The guard denies the edit of the others.
+func (w *world) editDeployments(t template) {
+	for _, v := range w.validators {
+		if d, ok := v.cluster.Get(cluster.Deployments, w.setName(v.index)).(*appsv1.Deployment); ok && d.Spec.Paused {
+			containers, err := json.Marshal(w.containers(d.Name, t))
+			w.must(err)
+			w.patch(cluster.Deployments, d.Name, cluster.Options{Manager: "kubectl-edit"}, `{"spec":{"template":{"spec":{"containers":%s}}}}`, containers)
+		}
+	}
 }
 
 // describeWorkloads adds the entries to the manifest of the ValidatorNetwork.
@@ -57,7 +69,7 @@ func (m *member) Pod(name string) *corev1.Pod {
 // deploymentChanged blames the writer of a template for the restart that follows.
 func (w *world) deploymentChanged(c cluster.Change, d *appsv1.Deployment) {
 	old, existed := c.Old.(*appsv1.Deployment)
-	if !existed || reflect.DeepEqual(old.Spec.Template, d.Spec.Template) && *old.Spec.Replicas == *d.Spec.Replicas {
+	if !existed || d.Spec.Paused || reflect.DeepEqual(old.Spec.Template, d.Spec.Template) && *old.Spec.Replicas == *d.Spec.Replicas {
 		return
 	}
 	v := w.setOwner(d.Name)

@@ -146,20 +146,21 @@ func TestFollowersAsTheLastSentry(t *testing.T) {
 	shortWindow := soleBehind
 	shortWindow.Window = 20
 	checkFollowerCases(t, map[string]followerCase{
-		"refused":             {scenario(s, fails, roll), fault.Refused, 0, "sentry-b", "roll sentry-a --allow-pause"},
-		"pause":               {scenario(s, fails, roll.pausing()), fault.OK, 1, "sentry-b", "Pause: no blocks"},
-		"rollback in a pause": {scenario(s, fails, on(breakFollower, sentryA), roll.pausing()), fault.TimedOut, 2, "sentry-b", "was rolled back"},
-		"left out":            {scenario(s, fails, on(history.Roll, 0).after(shortly)), fault.OK, 5, "sentry-b", "sentry-a is left out"},
-		"reconcile":           {scenario(rollingDrift(s), fails, on(history.EditTemplate, 0).after(shortly), observed), fault.OK, 5, "sentry-b", "TemplateWaits: StatefulSet sentry0"},
-		"resync":              {scenario(s, fails, on(history.ResyncByJob, sentryA).after(shortly)), fault.Refused, 0, "sentry-b", "would miss blocks"},
-		"upgrade":             {scenario(s, fails, on(history.Upgrade, 0)), fault.OK, 6, "sentry-b", ""},
-		"recover":             {scenario(s, on(stopFollower, sentryB), panics, recoverFixed), fault.OK, 6, "sentry-b", ""},
-		"halt height":         {scenario(s, fails, atHaltHeight.after(shortly)), fault.Refused, 0, "sentry-b", "--allow-pause"},
-		"halt height, pause":  {scenario(s, fails, atHaltHeight.after(shortly).pausing()), fault.OK, 12, "sentry-b", "Pause: no blocks"},
-		"sole":                {scenario(soleBehind, fails, roll), fault.OK, 1, "sentry-b", ""},
-		"sole, rollback":      {scenario(soleBehind, fails, on(breakFollower, sentryA), roll), fault.TimedOut, 2, "sentry-b", "was rolled back"},
-		"sole, jail budget":   {scenario(shortWindow, fails, roll), fault.Refused, 0, "sentry-b", "could get .*validator-0.* jailed"},
-		"sole, left out":      {scenario(shortWindow, fails, on(editFollower, sentryA), on(editFollower, rpcNode), on(history.Roll, 0).after(shortly)), fault.OK, 1, "sentry-b", "sentry-a is left out"},
+		"refused":              {scenario(s, fails, roll), fault.Refused, 0, "sentry-b", "roll sentry-a --allow-pause"},
+		"pause":                {scenario(s, fails, roll.pausing()), fault.OK, 1, "sentry-b", "Pause: no blocks"},
+		"rollback in a pause":  {scenario(s, fails, on(breakFollower, sentryA), roll.pausing()), fault.TimedOut, 2, "sentry-b", "was rolled back"},
+		"left out":             {scenario(s, fails, on(history.Roll, 0).after(shortly)), fault.OK, 5, "sentry-b", "sentry-a is left out"},
+		"left out of a deploy": {scenario(s, fails, on(history.EditTemplate, 0), on(history.RollOutdated, 0).after(shortly)), fault.TimedOut, 5, "sentry-b", "has left out a follower"},
+		"reconcile":            {scenario(rollingDrift(s), fails, on(history.EditTemplate, 0).after(shortly), observed), fault.OK, 5, "sentry-b", "TemplateWaits: StatefulSet sentry0"},
+		"resync":               {scenario(s, fails, on(history.ResyncByJob, sentryA).after(shortly)), fault.Refused, 0, "sentry-b", "would miss blocks"},
+		"upgrade":              {scenario(s, fails, on(history.Upgrade, 0)), fault.OK, 6, "sentry-b", ""},
+		"recover":              {scenario(s, on(stopFollower, sentryB), panics, recoverFixed), fault.OK, 6, "sentry-b", ""},
+		"halt height":          {scenario(s, fails, atHaltHeight.after(shortly)), fault.Refused, 0, "sentry-b", "--allow-pause"},
+		"halt height, pause":   {scenario(s, fails, atHaltHeight.after(shortly).pausing()), fault.OK, 12, "sentry-b", "Pause: no blocks"},
+		"sole":                 {scenario(soleBehind, fails, roll), fault.OK, 1, "sentry-b", ""},
+		"sole, rollback":       {scenario(soleBehind, fails, on(breakFollower, sentryA), roll), fault.TimedOut, 2, "sentry-b", "was rolled back"},
+		"sole, jail budget":    {scenario(shortWindow, fails, roll), fault.Refused, 0, "sentry-b", "could get .*validator-0.* jailed"},
+		"sole, left out":       {scenario(shortWindow, fails, on(editFollower, sentryA), on(editFollower, rpcNode), on(history.Roll, 0).after(shortly)), fault.OK, 1, "sentry-b", "sentry-a is left out"},
 	})
 }
 

@@ -174,7 +174,7 @@ func (w *world) statefulSet(i int, t template) *appsv1.StatefulSet {
 			keysVolume.Projected.Sources = append(keysVolume.Projected.Sources, corev1.VolumeProjection{Secret: source})
 		}
 	}
-	set := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Name: w.setName(i)}, Spec: appsv1.StatefulSetSpec{
+	set := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Name: w.setName(i), Labels: map[string]string{v1alpha1.GuardedLabel: "true"}}, Spec: appsv1.StatefulSetSpec{
 		ServiceName: sharedSet, PodManagementPolicy: appsv1.ParallelPodManagement, Selector: &metav1.LabelSelector{MatchLabels: labels},
 		MinReadySeconds: int32(w.MinReadySeconds),
 		UpdateStrategy: appsv1.StatefulSetUpdateStrategy{

@@ -25,7 +25,7 @@ func subjectsOf(k history.Kind) []subject {
 		return nil
 	case history.Scale, history.Remove, history.RemoveConfirmed, history.Replace, history.Reinstate, history.ScaleNetwork, history.ScaleSet, history.ClearRetired:
 		return []subject{members}
-	case history.Roll, history.RollOne, history.RollTemplate, history.RollCrashing, history.RollSilent, history.RollUnpullable, history.RollNoRollback,
+	case history.Roll, history.RollOutdated, history.RollOne, history.RollTemplate, history.RollCrashing, history.RollSilent, history.RollUnpullable, history.RollNoRollback,
 		history.RollCrashingOne, history.RollStarved, history.RollMigrating, history.RollBadSettings, history.EditTemplate, history.BreakTemplate, history.BreakImage, history.Reapply,
 		history.Upgrade, history.UpgradeProposed, history.DeclareUpgrade, history.StageUpgrade, history.PostponeUpgrade, history.CancelUpgrade:
 		return []subject{templates}

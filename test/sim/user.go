@@ -15,6 +15,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -262,6 +263,7 @@ func (w *world) setTemplate(t template) {
 	if slices.ContainsFunc(w.jobs, func(j *job) bool { return !j.ended && j.variables["NoRollback"] == true }) || w.resumesWithoutRollback() {
 		w.noRollback = append(w.noRollback, t.edits)
 	}
+	w.editDeployments(t)
 	for _, set := range w.allSets() {
 		containers, err := json.Marshal(w.containers(set.Name, t))
 		w.must(err)
@@ -381,11 +383,22 @@ func (w *world) namesOf(a history.Action) step.Names {
 	return names
 }
 
+// limitToOutdated gives a roll --outdated, and the permission that the network's Role has for it.
+func (w *world) limitToOutdated(j *job) {
+	j.variables["Outdated"] = true
+	for _, m := range w.clusters {
+		m.ShownConfigMap = nodeapi.SettingsConfigMap
+	}
+}
+
 func (w *world) rollCommand(j *job, a history.Action) {
 	j.common.Operation, w.mayRoll = operation.Roll, true
 	w.lastRollIsKept = a.Kind == history.RollNoRollback || a.Kind == history.RollMigrating || a.Kind == history.RollOneKept
 	if w.lastRollIsKept {
 		j.variables["NoRollback"], w.noRollback = true, append(w.noRollback, w.template.edits)
+	}
+	if a.Kind == history.RollOutdated {
+		w.limitToOutdated(j)
 	}
 	if w.AtOnce > 0 {
 		j.variables["AtOnce"] = operation.RestartLimit(w.AtOnce)

@@ -56,7 +56,7 @@ func write(s source, dir string) error {
 	return nil
 }
 
-const crdsHead = `# Never "kubectl delete -f" this file: that deletes every ValidatorNetwork with its status.
+const crdsHead = `# Never "kubectl delete -f" this file: that deletes the guard, and then every ValidatorNetwork with its status.
 #
 # Rollcall's CRDs, their guard and a ClusterRole. A cluster administrator applies them once for all namespaces:
 #   kubectl apply --server-side -f crds.yaml

@@ -12,6 +12,8 @@ metadata:
     workflows.argoproj.io/description: |
       Restarts each validator that does not run the current pod template yet. If all validators
       already run it, restarts all of them. If you name nodes, only those nodes are restarted.
+      With --outdated, restarts only the nodes whose pod template or ConfigMaps have changed, and
+      succeeds without a restart if there are none. Use that form in a deploy job.
       By default, each validator must sign again before the next one restarts, and a validator
       that does not sign with a new template is rolled back to its previous template.
       Followers, such as sentries and RPC nodes, restart last, and must execute new blocks.
@@ -46,6 +48,10 @@ spec:
       - name: names
         value: ""
         description: "Comma-separated names of the validators or followers to restart, or empty for all; pod names if they share a StatefulSet."
+      - name: outdated
+        value: "false"
+        enum: ["false", "true"]
+        description: "Restart only the nodes whose pod template or ConfigMaps have changed, and otherwise do nothing."
       - name: atOnce
         value: "1"
         description: "Maximum number of validators that restart together, or auto for as many as is safe; the first validator always restarts alone."
@@ -86,6 +92,7 @@ spec:
       inputs:
         parameters:
           - {name: names, default: ""}
+          - {name: outdated, default: "false"}
           - {name: atOnce, default: "1"}
           - {name: noRollback, default: "false"}
           - {name: allowPause, default: "false"}
@@ -169,6 +176,7 @@ spec:
           env: &roll-env
             - {name: ROLLCALL_OPERATION, value: roll}
             - {name: ROLLCALL_NAMES, value: "{{inputs.parameters.names}}"}
+            - {name: ROLLCALL_OUTDATED, value: "{{inputs.parameters.outdated}}"}
             - {name: ROLLCALL_AT_ONCE, value: "{{inputs.parameters.atOnce}}"}
             - {name: ROLLCALL_NO_ROLLBACK, value: "{{inputs.parameters.noRollback}}"}
             - {name: ROLLCALL_ALLOW_PAUSE, value: "{{inputs.parameters.allowPause}}"}
@@ -218,6 +226,7 @@ spec:
             arguments:
               parameters:
                 - {name: names, value: "{{workflow.parameters.names}}"}
+                - {name: outdated, value: "{{workflow.parameters.outdated}}"}
                 - {name: atOnce, value: "{{workflow.parameters.atOnce}}"}
                 - {name: noRollback, value: "{{workflow.parameters.noRollback}}"}
                 - {name: allowPause, value: "{{workflow.parameters.allowPause}}"}

@@ -47,8 +47,10 @@ stakes, and the chain's options. It prints what it found and the hazards, and as
 applies a ValidatorNetwork and its Role. It sends no transaction, restarts no pod, and sets
 the drift policy to report. The network is named after the chain ID, or by --network.
 
-From then on, helm and kubectl cannot stop a bonded validator by accident: a changed pod
-template waits for roll, a node drain waits for the chain, and fewer replicas are denied.
+From then on, the API server denies fewer replicas and the deletion of what a bonded validator
+needs: its workload, claims, Secrets, ConfigMaps and Services, and the sentries that connect it.
+A changed pod template waits for roll --outdated, and a node drain waits for the chain.
+Deleting a pod or the namespace, and editing a Secret, stay allowed.
 
 For each node, it prints whether roll, upgrade and resync will work, and otherwise the change
 that is needed. With --dry-run, that needs no installation of Rollcall.

@@ -19,7 +19,7 @@ import (
 // constructed has a command of each constructor of the package remedy, by the constructor's name.
 var constructed = map[string]remedy.Command{
 	"Run": remedy.Run(operation.Roll, nil), "On": remedy.On(operation.Recover, "a"),
-	"Roll": remedy.Roll("a", "b"), "Remove": remedy.Remove("a", "b"), "Replace": remedy.Replace("a", "b"), "Reinstate": remedy.Reinstate("a", "b"),
+	"RollOutdated": remedy.RollOutdated("a"), "Roll": remedy.Roll("a", "b"), "Remove": remedy.Remove("a", "b"), "Replace": remedy.Replace("a", "b"), "Reinstate": remedy.Reinstate("a", "b"),
 	"Resync": remedy.Resync("a"), "Unjail": remedy.Unjail("a"), "Rotate": remedy.Rotate("a"), "Handover": remedy.Handover("a"),
 	"Scale": remedy.Scale(5), "ScaleN": remedy.ScaleN(), "Upgrade": remedy.Upgrade(), "UpgradeTo": remedy.UpgradeTo("chain:v2"),
 	"Recover": remedy.Recover(), "RecoverWith": remedy.RecoverWith("chain:v2"), "Restore": remedy.Restore(), "ForgetChain": remedy.ForgetChain(),

@@ -62,7 +62,7 @@ func (t *target) prepareSecretURL(ctx context.Context, address string) (*secretU
 		if nodepod.UsesWrapper(container) && !nodepod.MightHaveEnvVar(container, snapshotURL.dataKey) {
 			return nil, fault.New(fault.Config, "container %s of %s does not load Secret %s", container.Name, t.argumentValue, nodepod.SnapshotSecret).
 				WithAdvice("add envFrom: [{secretRef: {name: %s, optional: true}}] to that container in the pod template, then run: %s",
-					nodepod.SnapshotSecret, remedy.Roll(t.argumentValue).WithParameter(operation.ParamNoRollback, true))
+					nodepod.SnapshotSecret, remedy.RollOutdated(t.argumentValue).WithParameter(operation.ParamNoRollback, true))
 		}
 	}
 	secret, err := clients.Kube.CoreV1().Secrets(clients.Namespace).Get(ctx, nodepod.SnapshotSecret, metav1.GetOptions{})

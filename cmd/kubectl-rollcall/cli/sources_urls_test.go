@@ -52,7 +52,7 @@ func TestCredentialsThatNoSecretCanHoldAreRefused(t *testing.T) {
 		isForbidden             bool
 	}{
 		"a password, for a node that does not load the Secret": {
-			node: withoutSecret, arguments: "https://ann:s3cret@example.com/a.tar", advice: "roll validator-1 --no-rollback"},
+			node: withoutSecret, arguments: "https://ann:s3cret@example.com/a.tar", advice: "roll validator-1 --outdated --no-rollback"},
 		"a signature, for a node that does not load the Secret": {
 			node: withoutSecret, arguments: "https://example.com/a.tar?X-Amz-Signature=s3cret", advice: "envFrom"},
 		"a path that is marked as private": {node: withoutSecret, arguments: "https://example.com/s3cret/a.tar#private", advice: "envFrom"},

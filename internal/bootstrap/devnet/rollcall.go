@@ -18,7 +18,7 @@ import (
 // This file generates the manifests that install Rollcall itself, from the YAML files that are embedded in the binary.
 // It also has the helpers that edit a parsed YAML document.
 
-const clusterObjectsHeader = `# Never "kubectl delete -f" this file: that deletes every ValidatorNetwork with its status.
+const clusterObjectsHeader = `# Never "kubectl delete -f" this file: that deletes the guard, and then every ValidatorNetwork with its status.
 `
 
 // ClusterObjects returns the cluster-scoped objects, which are installed once per cluster: the CRDs, the admission

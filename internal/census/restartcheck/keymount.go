@@ -148,7 +148,7 @@ func (in *checkInput) adviseMount(ctx context.Context, nextPod *corev1.Pod, secr
 		return remedy.None, err
 	}
 	if in.mountsKey(template, in.Ordinal) {
-		return remedy.New("the pending pod template mounts it, so deploy it first: %s", remedy.Roll()), nil
+		return remedy.New("the pending pod template mounts it, so deploy it first: %s", remedy.RollOutdated()), nil
 	}
 	name, inSharedStatefulSet := layout.Name(in.Ordinal), in.NodeStates.SharedStatefulSet != nil
 	advice := remedy.FixTemplate.WithText("mount Secret %s in the pod template", layout.SecretName(in.Ordinal)).Advice()
@@ -158,7 +158,7 @@ func (in *checkInput) adviseMount(ctx context.Context, nextPod *corev1.Pod, secr
 	}
 	needsRoll := !in.usesCurrentTemplate() || in.nodeState.PodRevision == in.nodeState.TemplateRevision || !in.nodeState.ExpectsPod
 	if inSharedStatefulSet && needsRoll { // until a rolling restart deploys the edited template, a new pod gets the revision of the running pods
-		advice = remedy.New("%s, and deploy that with %s", advice, remedy.Roll())
+		advice = remedy.New("%s, and deploy that with %s", advice, remedy.RollOutdated())
 	}
 	switch {
 	case inSharedStatefulSet && secret.generatedFor == name:

@@ -3,6 +3,7 @@ package restartcheck
 import (
 	"cmp"
 	"context"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -24,17 +25,31 @@ type Needs struct {
 	HasOtherPeers bool
 }
 
-// Has reports whether the list has an object.
-func (n Needs) Has(kind, name string) bool {
-	return slices.ContainsFunc(slices.Concat(n.Objects, n.PeerServices), func(r workload.Reference) bool { return r.Kind == kind && r.Name == name })
-}
-
 // runningClaims returns the claims of a node's pod, including those from the templates of its StatefulSet.
 func runningClaims(node workload.NodeState) []workload.Reference {
 	if node.Pod == nil {
 		return nil
 	}
 	return slices.DeleteFunc(workload.References(&node.Pod.Spec), func(r workload.Reference) bool { return r.Kind != workload.KindClaim })
+}
+
+// ClaimsOf returns the claims of a node's pod, or those from the templates of its StatefulSet while it has no pod.
+func (c Checker) ClaimsOf(ordinal int) []workload.Reference {
+	node := c.NodeStates.ByOrdinal[ordinal]
+	claims := runningClaims(node)
+	for i := 0; node.Pod == nil && i < len(node.VolumeClaimNames); i++ {
+		claims = append(claims, workload.Reference{Kind: workload.KindClaim, Name: node.VolumeClaimNames[i] + "-" + c.NodeStates.Layout.PodName(ordinal)})
+	}
+	return claims
+}
+
+// ServiceOfURL returns the Service in a URL of a node. Its name is empty if there is none.
+func (c Checker) ServiceOfURL(ordinal int, address string) workload.Reference {
+	rpc, err := url.Parse(address)
+	if err != nil {
+		return workload.Reference{}
+	}
+	return workload.Reference{Kind: workload.KindService, Name: c.serviceOf(rpc.Hostname(), c.NodeStates.ByOrdinal[ordinal].Pod)}
 }
 
 // NeedsOf returns what a node needs if its next pod gets a revision. Without a pod template, the listed pod shows only its claims and ConfigMaps.
@@ -63,10 +78,12 @@ func (c Checker) NeedsOf(ctx context.Context, ordinal int, revision string) (Nee
 		}
 		hosts, needs.HasOtherPeers = append(hosts, info.peerHosts...), needs.HasOtherPeers || info.forbidden
 	}
+	seen := map[string]bool{}
 	for _, host := range hosts {
 		if service := c.serviceOf(host, node.Pod); service == "" {
 			needs.HasOtherPeers = true
-		} else if !needs.Has(workload.KindService, service) {
+		} else if !seen[service] {
+			seen[service] = true
 			needs.PeerServices = append(needs.PeerServices, workload.Reference{Kind: workload.KindService, Name: service})
 		}
 	}

@@ -26,6 +26,6 @@ func (in *checkInput) checkVolumeOwnership(ctx context.Context) (diag.Finding, e
 	return diag.Finding{
 		Severity: diag.Warning,
 		Message:  "fsGroup makes the kubelet change the owner of every file at each restart, which takes minutes on a large volume",
-		Advice:   remedy.New("set securityContext.fsGroupChangePolicy: OnRootMismatch in the pod template, then run: %s", remedy.Roll()),
+		Advice:   remedy.New("set securityContext.fsGroupChangePolicy: OnRootMismatch in the pod template, then run: %s", remedy.RollOutdated()),
 	}, nil
 }

@@ -40,7 +40,7 @@ func (in *checkInput) checkLivenessProbe(ctx context.Context) (diag.Finding, err
 	}
 	return diag.Finding{Severity: diag.Warning, Message: fmt.Sprintf("the %s probe kills a node that needs more than %s to start, as in the migration of an upgrade",
 		kind, timeUntilProbeFails(probe)),
-		Advice: remedy.New("set a startupProbe with periodSeconds: 10 and failureThreshold: 360, then run: %s", remedy.Roll())}, nil
+		Advice: remedy.New("set a startupProbe with periodSeconds: 10 and failureThreshold: 360, then run: %s", remedy.RollOutdated())}, nil
 }
 
 // timeUntilProbeFails returns how long, at most, the kubelet lets a container run whose probe never passes. Unset

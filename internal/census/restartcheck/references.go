@@ -22,7 +22,7 @@ func (in *checkInput) checkReferences(ctx context.Context) (diag.Finding, error)
 	case err != nil:
 		return diag.Finding{}, err
 	case missing != "" && in.Revision != "" && in.Revision != in.nodeState.TemplateRevision:
-		advice := remedy.New("restore it, or deploy the pending pod template first: %s", remedy.Roll())
+		advice := remedy.New("restore it, or deploy the pending pod template first: %s", remedy.RollOutdated())
 		// An operation that edits the workload may be an upgrade. The advice above is a rolling restart, but Rollcall
 		// refuses rolling restarts when the chain is close to the upgrade height. So offer an alternative.
 		if in.EditsWorkload {

@@ -25,22 +25,18 @@ func (in *checkInput) checkPodReplacement(context.Context) (diag.Finding, error)
 	return diag.Finding{}, nil
 }
 
-// checkUnguardedRestarts warns if a validator runs in a Deployment. Kubernetes restarts such a pod after any edit of
-// the pod template, without Rollcall's check that the chain keeps its quorum.
+// checkUnguardedRestarts warns if a validator's Deployment could run two pods at once.
 func (in *checkInput) checkUnguardedRestarts(ctx context.Context) (diag.Finding, error) {
 	if in.NodeStates.Layout.Workload(in.Ordinal).Kind != roster.Deployment || roster.IsFollower(in.Ordinal) {
 		return diag.Finding{}, nil
 	}
-	result := diag.Finding{
-		Severity: diag.Warning, Message: "an edit of a Deployment's pod template, as by helm upgrade, restarts its pod without a quorum check",
-		Advice: remedy.New("edit one validator at a time, and after each run: %s", remedy.Verify()),
+	if exclusive, err := in.hasExclusiveClaim(ctx); exclusive || err != nil {
+		return diag.Finding{}, err
 	}
-	exclusive, err := in.hasExclusiveClaim(ctx)
-	if !exclusive {
-		result.Message += "; after an eviction, its next pod may start before the old pod has stopped"
-		result.Advice = remedy.New("give the claim the access mode ReadWriteOncePod; %s", result.Advice)
-	}
-	return result, err
+	return diag.Finding{
+		Severity: diag.Warning, Message: "after an eviction or a deletion, a Deployment's next pod may start before the old pod has stopped",
+		Advice: remedy.Text("give the claim the access mode ReadWriteOncePod"),
+	}, nil
 }
 
 // hasExclusiveClaim reports whether the pod uses a ReadWriteOncePod claim. The scheduler then keeps a second pod of

@@ -1,6 +1,7 @@
 package restartcheck
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -18,6 +19,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // This file finds chain nodes that run with outdated settings, because a ConfigMap was edited after they started.
@@ -52,9 +54,9 @@ func (s StaleSetting) String() string {
 // Advice returns how to give every node the ConfigMap. It never spreads content with which a node has failed.
 func (s StaleSetting) Advice() remedy.Advice {
 	if len(s.FailedNodes) == 0 {
-		return remedy.New("run: %s", remedy.Roll(s.Nodes...))
+		return remedy.New("run: %s", remedy.RollOutdated())
 	}
-	return remedy.New("%s, then run: %s", remedy.FixTemplate.WithText("fix or revert ConfigMap %s", s.ConfigMap), remedy.Roll(s.FailedNodes...))
+	return remedy.New("%s, then run: %s", remedy.FixTemplate.WithText("fix or revert ConfigMap %s", s.ConfigMap), remedy.RollOutdated(s.FailedNodes...))
 }
 
 // The concurrency and the timeout of the requests that ask rollcall-node which settings it runs with.
@@ -66,17 +68,7 @@ const (
 // StaleSettings finds the nodes that need a restart although their pod template is unchanged. It skips objects that
 // it cannot read.
 func (c Checker) StaleSettings(ctx context.Context) (all []StaleSetting) {
-	var uses []settingsUse
-	for _, ordinal := range c.NodeStates.ExpectedNodes() {
-		node := c.NodeStates.ByOrdinal[ordinal]
-		for _, name := range configmaps.Names(node.Pod) {
-			// IsOutdated means that the pod template has changed, so the node needs a restart in any case.
-			if isEdited, info, err := c.isEdited(ctx, ordinal, name); err == nil && info.digest != "" && !node.IsOutdated {
-				uses = append(uses, settingsUse{ordinal, node.Pod, name, info, isEdited})
-			}
-		}
-	}
-	isStale := concurrent.Map(uses, parallelNodes, func(use settingsUse) bool { return c.isStale(ctx, use) })
+	uses, isStale, _ := c.settingsUses(ctx)
 	byConfigMap := map[string]StaleSetting{}
 	for i, use := range uses {
 		setting, name := byConfigMap[use.configMap], c.NodeStates.Layout.Name(use.ordinal)
@@ -101,6 +93,37 @@ func (c Checker) StaleSettings(ctx context.Context) (all []StaleSetting) {
 		}
 	}
 	return all
+}
+
+// NodesWithStaleSettings returns the nodes that have their pod template, but not the present content of a ConfigMap.
+func (c Checker) NodesWithStaleSettings(ctx context.Context) (nodes roster.Ordinals, _ error) {
+	uses, isStale, err := c.settingsUses(ctx)
+	for i, use := range uses {
+		if isStale[i] {
+			nodes = append(nodes, use.ordinal)
+		}
+	}
+	return nodes.Union(nil), err
+}
+
+// settingsUses returns the ConfigMaps of each node, and whether the node runs with other content. The error is that of the first ConfigMap
+// that it has skipped, because it could not be read.
+func (c Checker) settingsUses(ctx context.Context) (uses []settingsUse, isStale []bool, firstErr error) {
+	for _, ordinal := range c.NodeStates.ExpectedNodes() {
+		node := c.NodeStates.ByOrdinal[ordinal]
+		for _, name := range configmaps.Names(node.Pod) {
+			isEdited, info, err := c.isEdited(ctx, ordinal, name)
+			if info.forbidden {
+				err = fault.New(fault.Config, "cannot read ConfigMap %s, which may have changed", name).WithAdvice("%s", remedy.ApplyRBAC())
+			}
+			firstErr = cmp.Or(firstErr, err)
+			// IsOutdated means that the pod template has changed, so the node needs a restart in any case.
+			if err == nil && info.digest != "" && !node.IsOutdated {
+				uses = append(uses, settingsUse{ordinal, node.Pod, name, info, isEdited})
+			}
+		}
+	}
+	return uses, concurrent.Map(uses, parallelNodes, func(use settingsUse) bool { return c.isStale(ctx, use) }), firstErr
 }
 
 // settingsUse is a ConfigMap of one node.

@@ -102,6 +102,6 @@ func TestSettingsWithWhichANodeHasFailedAreNotSpread(t *testing.T) {
 		require.Len(t, stale, 1, name)
 		require.Contains(t, stale[0].String(), scene.message, name)
 		require.Contains(t, stale[0].Advice().String(), scene.advice, name)
-		require.Equal(t, scene.exitedAt < 200, strings.Contains(stale[0].Advice().String(), c.NodeStates.Layout.Name(0)), "%s: the healthy node is restarted", name)
+		require.Equal(t, scene.exitedAt < 200, strings.HasSuffix(stale[0].Advice().String(), "roll --outdated"), "%s: the healthy node is restarted", name)
 	}
 }

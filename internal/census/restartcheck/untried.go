@@ -28,7 +28,7 @@ func (in *checkInput) checkNothingUntried(ctx context.Context) (diag.Finding, er
 	}
 	if node.NextPodRevision != node.PodRevision {
 		return diag.Finding{Severity: diag.Failed, Message: fmt.Sprintf("an eviction would change the revision from %s to %s", node.PodRevision, node.NextPodRevision),
-			Advice: remedy.New("%s, or deploy it: %s", remedy.FixTemplate.WithText("revert the pod template"), remedy.Roll())}, nil
+			Advice: remedy.New("%s, or deploy it: %s", remedy.FixTemplate.WithText("revert the pod template"), remedy.RollOutdated())}, nil
 	}
 	if result, err := in.checkNoEdit(ctx, "an eviction"); err != nil || result.Severity != diag.OK {
 		return result, err
@@ -49,7 +49,7 @@ func (in *checkInput) checkNoEdit(ctx context.Context, event string) (diag.Findi
 		}
 		if isEdited && !info.hasController { // a controller changes its ConfigMap routinely, and no rollback would restore it
 			return diag.Finding{Severity: diag.Failed, Reason: ReasonEditedConfigMap, Message: event + " would deploy the last edit of ConfigMap " + configMap,
-				Advice: remedy.New("%s, or deploy it: %s", remedy.FixTemplate.WithText("revert the edit"), remedy.Roll(in.nodesWithEdit(ctx, configMap)...))}, nil
+				Advice: remedy.New("%s, or deploy it: %s", remedy.FixTemplate.WithText("revert the edit"), remedy.RollOutdated())}, nil
 		}
 	}
 	return diag.Finding{}, nil
@@ -67,21 +67,6 @@ func (in *checkInput) firstWithSameStorage(ctx context.Context, locations dataLo
 		}
 	}
 	return in.Ordinal
-}
-
-// nodesWithEdit returns the nodes that have not loaded the present content of a ConfigMap.
-func (c Checker) nodesWithEdit(ctx context.Context, configMap string) (names []string) {
-	for _, ordinal := range c.NodeStates.ExpectedNodes() {
-		for _, name := range configmaps.Names(c.NodeStates.ByOrdinal[ordinal].Pod) {
-			if name != configMap {
-				continue
-			}
-			if isEdited, _, _ := c.isEdited(ctx, ordinal, name); isEdited {
-				names = append(names, c.NodeStates.Layout.Name(ordinal))
-			}
-		}
-	}
-	return names
 }
 
 // EditedConfigMaps returns the ConfigMaps that a rollback may restore, and whose present content a node's pod has not loaded.

@@ -48,7 +48,7 @@ func (in *checkInput) checkImageDigests(context.Context) (diag.Finding, error) {
 			// digest of the multi-architecture index.
 			const movedTagMessage = "the tag of image %s has moved, unless the architectures or runtimes differ: it is %s here, and another digest on other nodes"
 			return diag.Finding{Severity: diag.Warning, Message: fmt.Sprintf(movedTagMessage, image, workload.Digest(imageID)),
-				Advice: remedy.New("put the intended digest into the pod template, then run: %s", remedy.Roll())}, nil
+				Advice: remedy.New("put the intended digest into the pod template, then run: %s", remedy.RollOutdated())}, nil
 		}
 	}
 	return diag.Finding{}, nil

@@ -26,7 +26,7 @@ func RequireKnownApplication(chainSpec v1alpha1.ChainSpec, command string) error
 	return fault.New(fault.Refused,
 		"%s does not support an application without the Cosmos SDK, whose binary and data may be outside CometBFT's container", command).
 		WithAdvice("replace data with the application's own tools; to deploy an image, set it in the pod template and run %s, or on a halted chain: %s",
-			remedy.Roll(), remedy.Recover())
+			remedy.RollOutdated(), remedy.Recover())
 }
 
 // IsAdoptable reports whether adopt can add nodes to an existing network of this chain.

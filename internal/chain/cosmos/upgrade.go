@@ -50,7 +50,7 @@ func (a *Adapter) AppliedUpgrade(ctx context.Context, endpoint chain.Endpoint, n
 func (a *Adapter) explainUpgrade(err error) error {
 	if isUnknownPath(err) {
 		return fault.New(fault.Config, "chain %s has %w, so there is no upgrade to wait for", a.ChainID(), chain.ErrNoUpgrades).
-			WithAdvice("if both versions can run side by side, update the pod template and run: %s", remedy.Roll())
+			WithAdvice("if both versions can run side by side, update the pod template and run: %s", remedy.RollOutdated())
 	}
 	return err
 }

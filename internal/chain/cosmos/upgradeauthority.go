@@ -63,7 +63,7 @@ func (a *Adapter) requireNoSignalling(ctx context.Context, endpoint chain.Endpoi
 	}
 	return a.cannotProposeError("the chain upgrades by signalling, without a vote or a halt").
 		WithAdvice("put the new image into the pod template, and deploy it with %s; then signal its version with the chain's own CLI",
-			remedy.Roll())
+			remedy.RollOutdated())
 }
 
 // requireMessagesEnabled returns an error if x/circuit has disabled a message that the upgrade needs.

@@ -39,7 +39,7 @@ func (s *search) checkDoubleSignSetting(ctx context.Context) {
 			if _, value := s.doubleSignHeight(ctx, node.OutdatedPod); value != "" {
 				s.add(diag.Finding{
 					Check: diag.DoubleSignHeight, Severity: diag.Failed, Reason: reasonOutdatedPod,
-					Advice: remedy.New("deploy the pod template: %s", remedy.Roll()),
+					Advice: remedy.New("deploy the pod template: %s", remedy.RollOutdated()),
 					Message: fmt.Sprintf("pods of %s have an older revision that sets double_sign_check_height to %s: %s",
 						node.workloadName(), value, doubleSignEffect),
 				})
@@ -68,7 +68,7 @@ func FindDoubleSignSetting(ctx context.Context, clients *kube.Clients, node Node
 
 func (s *search) doubleSignFinding(node Node, from settingSource, value string) diag.Finding {
 	where := fmt.Sprintf("container %s of %s", from.container, node.workloadName())
-	fix := remedy.New("set it to 0 in the pod template, then run: %s", remedy.Roll())
+	fix := remedy.New("set it to 0 in the pod template, then run: %s", remedy.RollOutdated())
 	if from.configMap != "" {
 		where = fmt.Sprintf("entry %s of ConfigMap %s", from.entry, from.configMap)
 		fix = remedy.New("set it to 0: %s", edit.Object("ConfigMap", s.configMaps[from.configMap]))

@@ -93,12 +93,11 @@ func (s *search) checkGitOpsSettings(ctx context.Context, node Node) {
 	}
 	object := s.readGitOpsOwner(ctx, owner)
 	// During an upgrade, Rollcall changes the Deployment's image, and the tool may revert it to the image in Git. The
-	// user cannot prevent that by committing the new image in advance, because a Deployment would restart its pod at
-	// once. So the only advice is to suspend the tool.
+	// guard holds only StatefulSets against the tool.
 	if workload.SourceWorkload(node.StatefulSet).Kind == roster.Deployment {
 		s.add(diag.Finding{
 			Check: diag.GitOpsSelfHeal,
-			Message: fmt.Sprintf("%s may revert the image of Deployment %s during an upgrade, and so restart the previous binary",
+			Message: fmt.Sprintf("%s may revert the image of Deployment %s during an upgrade, so that a pod gets the previous binary",
 				owner, node.StatefulSet.Name),
 			Advice: remedy.New("suspend %s %s before an upgrade, a recovery or a resync, and commit the new image before you resume it",
 				owner.kind, owner.name),

@@ -27,7 +27,7 @@ func ParallelPolicyAdvice(set *appsv1.StatefulSet) remedy.Advice {
 	// has no status, and takes that template as its current revision. Any pod that is lost afterwards would return with
 	// the untested template. So the user must deploy the template first.
 	if set.Status.UpdatedReplicas < set.Status.Replicas {
-		precondition = remedy.New("deploy the staged pod template with %s; then ", remedy.Roll())
+		precondition = remedy.New("deploy the staged pod template with %s; then ", remedy.RollOutdated())
 	}
 	return remedy.New("%sset podManagementPolicy: Parallel in its manifest, and recreate it, which keeps the pods: %s", precondition,
 		remedy.Kubectl("get statefulset %s -o yaml", set.Name).InNamespace(set.Namespace).

@@ -33,7 +33,7 @@ func CheckWrapper(name string, report *nodeapi.Prepared) error {
 		return nil
 	}
 	return fault.New(fault.Refused, "the rollcall-node of %s is too old for this version of Rollcall", name).
-		WithAdvice("%s, then run: %s", remedy.UpdateRollcallNode.WithText("update the rollcall-node image in the pod template"), remedy.Roll(name))
+		WithAdvice("%s, then run: %s", remedy.UpdateRollcallNode.WithText("update the rollcall-node image in the pod template"), remedy.RollOutdated(name))
 }
 
 // SettingsConfigMap returns the name of the ConfigMap from which rollcall-node in the given container reads both its
@@ -86,7 +86,7 @@ func RequireSnapshots(ctx context.Context, clients *kube.Clients, pods []*corev1
 		return fault.New(fault.Refused, "no node offers state sync snapshots: the settings of %s disable them",
 			strings.Join(snapshotsDisabled, ", ")).
 			WithAdvice(`in app.toml of ConfigMap chain-settings, set state-sync.snapshot-interval above 0 and a pruning other than "everything", then run: %s`,
-				remedy.Roll())
+				remedy.RollOutdated())
 	}
 	return nil
 }

@@ -133,7 +133,9 @@ func (c *Coverage) classify(budget *policyv1.PodDisruptionBudget) {
 	}
 }
 
-func (c *Coverage) isOff() bool { return c.network.Annotations[v1alpha1.DrainGuardAnnotation] == "off" }
+func (c *Coverage) isOff() bool {
+	return c.network.Annotations[v1alpha1.DrainGuardAnnotation] == "off" || c.network.IsInTeardown()
+}
 
 func covers(selector *metav1.LabelSelector, pod podInfo) bool {
 	parsed, err := metav1.LabelSelectorAsSelector(selector)

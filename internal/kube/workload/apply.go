@@ -52,7 +52,7 @@ const (
 	// case the rollout is paused.
 	KeepStrategy Strategy = iota
 	// PauseRollout sets a partition above all ordinals, so that a recreated pod gets status.currentRevision. An earlier
-	// PinTemplate stays in effect until every pod has the pinned template.
+	// PinTemplate stays in effect until every pod has the pinned template. A Deployment is paused, unless it is replacing its pod.
 	PauseRollout
 	// PinTemplate sets the OnDelete strategy, so that a recreated pod gets the latest template. This is called a pin.
 	// In a Deployment, it affects only a pod that is already gone.

@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
@@ -84,7 +85,7 @@ func copyStatefulSet(source *appsv1.StatefulSet, name, validator, sourceSecret, 
 		return nil, fault.New(fault.Config, "StatefulSet %s could not create pods: its name is longer than %d characters", name, maxStatefulSetNameLength)
 	}
 	result := &appsv1.StatefulSet{
-		ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: source.Namespace, Labels: map[string]string{ValidatorLabel: validator}},
+		ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: source.Namespace, Labels: map[string]string{ValidatorLabel: validator, v1alpha1.GuardedLabel: "true"}},
 	}
 	source.Spec.DeepCopyInto(&result.Spec)
 	one := int32(1)

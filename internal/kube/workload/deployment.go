@@ -12,6 +12,7 @@ import (
 	apiequality "k8s.io/apimachinery/pkg/api/equality"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
@@ -94,6 +95,11 @@ func (w commonWorkloads) addDeployments(
 			if states.ByOrdinal[ordinal], err = w.deployment(ordinal).nodeState(ctx, states.Layout, d, selected.pods[ordinal]); err != nil {
 				return unreadableError{err}
 			}
+			// Nothing could deploy the template of a paused follower that Rollcall cannot restart.
+			if state := states.ByOrdinal[ordinal]; roster.IsFollower(ordinal) && state.RestartBlocker != nil {
+				state.CanPause = false
+				states.ByOrdinal[ordinal] = state
+			}
 		}
 	}
 	return nil
@@ -119,16 +125,20 @@ func (w deployment) readNodeState(ctx context.Context, object *appsv1.Deployment
 
 // nodeState returns the state of a Deployment's chain node. pods are the Deployment's pods that have not finished.
 //
-// It compares three revisions. PodRevision is what the pod runs. CurrentRevision is the pod template in the
-// Deployment's spec. TemplateRevision is that template with the change that waits in StagedAnnotation, if there is such
-// a change.
+// It compares three revisions. PodRevision is what the pod runs. CurrentRevision is what a lost pod would get: the template of
+// the active ReplicaSet if the Deployment is paused, and otherwise the template in its spec. TemplateRevision is the template in the
+// spec, with the change that waits in StagedAnnotation.
 func (w deployment) nodeState(ctx context.Context, layout roster.Layout, object *appsv1.Deployment, pods []*corev1.Pod) (NodeState, error) {
 	state := nodeStateOf(layout, deploymentAsStatefulSet(object), 0)
-	state.Pod, state.RestartBlocker = currentPod(pods), restartBlockerOf(object)
+	state.Pod, state.RestartBlocker, state.CanPause = currentPod(pods), restartBlockerOf(object), canPause(object)
 	if !state.ExpectsPod {
 		state.NoPodReason = fmt.Sprintf("Deployment %s is scaled to 0", object.Name)
 	}
+	isStaging := object.Spec.Paused && state.ExpectsPod
 	if state.Pod == nil {
+		if isStaging {
+			return w.withActiveReplicaSet(ctx, object, state)
+		}
 		return state, nil
 	}
 	template, err := w.templateOf(ctx, state.Pod)
@@ -143,17 +153,35 @@ func (w deployment) nodeState(ctx context.Context, layout roster.Layout, object 
 		state.PodRevision = revisionOf(object.Name, template)
 	}
 	state.IsOutdated = state.PodRevision != state.TemplateRevision
+	if isStaging {
+		state.CurrentRevision, state.NextPodRevision = state.PodRevision, state.PodRevision
+	}
 	// After a template change, the Deployment and ReplicaSet controllers take a moment to delete the pod. Meanwhile the
 	// pod must count as being replaced.
 	awaitsReplacement := state.PodRevision != state.CurrentRevision ||
 		template.Annotations[RestartAnnotation] != object.Spec.Template.Annotations[RestartAnnotation]
-	state.HasUnobservedChange = awaitsReplacement && state.RestartBlocker == nil && state.Pod.DeletionTimestamp == nil
+	state.HasUnobservedChange = awaitsReplacement && !object.Spec.Paused && state.RestartBlocker == nil && state.Pod.DeletionTimestamp == nil
 	if i := slices.IndexFunc(pods, func(pod *corev1.Pod) bool { return pod != state.Pod }); i >= 0 && state.RestartBlocker == nil {
 		state.RestartBlocker = fault.New(fault.Refused, "Deployment %s still has a second pod, %s, for which the new pod would wait",
 			object.Name, pods[i].Name).
 			WithAdvice("wait until that pod is gone; if it remains, %s", LostNodeAdvice(pods[i]))
 	}
 	return state, nil
+}
+
+// withActiveReplicaSet completes the state of a paused Deployment that lacks its pod.
+func (w deployment) withActiveReplicaSet(ctx context.Context, object *appsv1.Deployment, state NodeState) (NodeState, error) {
+	sets, err := replicaSetsOf(ctx, w.clients, object)
+	if len(sets) == 0 {
+		state.NoPodReason = fmt.Sprintf("Deployment %s is paused and has no ReplicaSet, so it must be resumed once", object.Name)
+	}
+	for i := range sets {
+		if set := &sets[i]; ptr.Deref(set.Spec.Replicas, 1) > 0 {
+			state.CurrentRevision = revisionOf(object.Name, set.Spec.Template)
+			state.NextPodRevision = state.CurrentRevision
+		}
+	}
+	return state, err
 }
 
 // templateOf returns the pod template of a pod's ReplicaSet.
@@ -190,10 +218,6 @@ func restartBlockerOf(object *appsv1.Deployment) *fault.Error {
 	case object.Spec.Replicas != nil && *object.Spec.Replicas > 1:
 		return fault.New(fault.Refused, "Deployment %s has %d replicas, which would all stop together", object.Name, *object.Spec.Replicas).
 			WithAdvice("give each node its own Deployment, or run: %s", scaleToOne(object))
-	case object.Spec.Paused:
-		return fault.New(fault.Refused, "Deployment %s is paused", object.Name).
-			WithAdvice("resume it, which restarts the pod if its template has changed: %s",
-				edit.Kubectl("Deployment", object, "rollout resume deployment %s", object.Name))
 	}
 	return nil
 }

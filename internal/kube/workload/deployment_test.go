@@ -97,6 +97,33 @@ func TestApplyOnlyStagesTheChangeOfARunningDeployment(t *testing.T) {
 	require.True(t, s.unit(t).HasUnobservedChange, "the pod is about to stop")
 }
 
+func TestAPausedDeploymentKeepsAStagedTemplateThroughAPlainRestart(t *testing.T) {
+	t.Parallel()
+	s := deployedSite(func(d *appsv1.Deployment, _ *corev1.Pod) {
+		d.Spec.Paused, d.Spec.Template.Spec.Containers[0].Image = true, "v2"
+	})
+	before := s.unit(t)
+	require.Equal(t, []any{true, false, before.PodRevision}, []any{before.IsOutdated, before.HasUnobservedChange, before.NextPodRevision})
+
+	// No controller stops the pod, so Recreate waits until the context ends.
+	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+	defer cancel()
+	require.Error(t, s.Recreate(ctx, []workload.Replacement{{Pod: before.Pod, Revision: before.PodRevision}}, underLock))
+	resumed := s.deployment(t)
+	require.Equal(t, []any{false, "v1"}, []any{resumed.Spec.Paused, resumed.Spec.Template.Spec.Containers[0].Image})
+	require.Equal(t, before.TemplateRevision, s.unit(t).TemplateRevision)
+
+	for updated, isPaused := range []bool{false, true} { // first the old pod counts, then the new one
+		resumed.Status = appsv1.DeploymentStatus{Replicas: 1, UpdatedReplicas: int32(updated)}
+		_, err := s.clients.Kube.AppsV1().Deployments("net").UpdateStatus(t.Context(), resumed, metav1.UpdateOptions{})
+		require.NoError(t, err)
+		s.apply(t, workload.Update{Strategy: workload.PauseRollout})
+		require.Equal(t, isPaused, s.deployment(t).Spec.Paused)
+	}
+	require.Equal(t, "v2", s.deployment(t).Spec.Template.Spec.Containers[0].Image)
+	require.NotContains(t, s.deployment(t).Annotations, workload.StagedAnnotation)
+}
+
 // The old ReplicaSet would start a pod beside the terminating one.
 func TestNoWriteReturnsToTheReplicaSetOfATerminatingPod(t *testing.T) {
 	t.Parallel()
@@ -119,7 +146,6 @@ func TestARefusedRestartLeavesADeploymentUnchanged(t *testing.T) {
 	t.Parallel()
 	for message, edit := range map[string]func(*appsv1.Deployment){
 		"strategy RollingUpdate":          func(d *appsv1.Deployment) { d.Spec.Strategy.Type = appsv1.RollingUpdateDeploymentStrategyType },
-		"is paused":                       func(d *appsv1.Deployment) { d.Spec.Paused = true },
 		"Chainlet one controls":           func(d *appsv1.Deployment) { d.OwnerReferences = controlledBy("Chainlet", "one") },
 		"a newer run":                     func(d *appsv1.Deployment) { d.Annotations = map[string]string{workload.TokenAnnotation: "8"} },
 		workload.ErrChecksExpired.Error(): func(*appsv1.Deployment) {},

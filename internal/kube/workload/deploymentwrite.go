@@ -2,7 +2,6 @@ package workload
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"time"
 
@@ -26,14 +25,17 @@ import (
 // every write that starts a pod changes RestartAnnotation in the template, which creates a new ReplicaSet. Under the
 // Recreate strategy, the controller starts the new ReplicaSet only after the pods of all other ReplicaSets have ended.
 // That holds even if Rollcall is killed, or the old pod's Kubernetes node is lost.
+//
+// A paused Deployment creates no ReplicaSet, so the same write resumes it. A later write pauses it again; see canPause.
 
 // deploymentWrite is one write of a Deployment. The zero value writes nothing.
 type deploymentWrite struct {
-	// stagedChange is a template change to store in StagedAnnotation, where it waits for the next restart. If restart is
-	// true, it is written to the pod template instead.
-	stagedChange *stagedChange
-	restart      bool
-	replicas     *int
+	// latest is the latest pod template after the write.
+	latest *corev1.PodTemplateSpec
+	// restartWith is the template of the pod that the write starts; nil if it starts none.
+	restartWith *corev1.PodTemplateSpec
+	pauses      bool
+	replicas    *int
 }
 
 // hasLastingPod reports whether a node has a pod that is neither terminating nor about to be replaced.
@@ -41,9 +43,8 @@ func hasLastingPod(state NodeState) bool {
 	return state.Pod != nil && state.Pod.DeletionTimestamp == nil && !state.HasUnobservedChange
 }
 
-// apply records an update without restarting a pod, and returns the resulting revision. Editing a Deployment's pod
-// template normally restarts its pod, so apply stages the update: it stores it in StagedAnnotation until the next
-// restart. It edits the template directly only if there is no pod to restart:
+// apply stages an update without restarting a pod, and returns the resulting revision. The next pod gets the update at once only if there
+// is no pod to restart:
 //   - The Deployment is scaled to zero.
 //   - The strategy is PinTemplate, and the pod is already gone or being replaced.
 func (w deployment) apply(ctx context.Context, update Update, auth WriteAuth) (revision string, err error) {
@@ -54,12 +55,15 @@ func (w deployment) apply(ctx context.Context, update Update, auth WriteAuth) (r
 		}
 		revision = revisionOf(object.Name, template)
 		restartsNothing := !state.ExpectsPod || (update.Strategy == PinTemplate && !hasLastingPod(state))
-		writeTemplate := revision != state.CurrentRevision && restartsNothing && restartBlockerOf(object) == nil
-		if revision == state.TemplateRevision && !writeTemplate {
-			return deploymentWrite{}, nil
+		switch pauses := update.Strategy == PauseRollout && state.CanPause; {
+		case pauses:
+			return deploymentWrite{latest: &template, pauses: true}, nil
+		case revision != state.CurrentRevision && restartsNothing && restartBlockerOf(object) == nil:
+			return deploymentWrite{latest: &template, restartWith: &template}, nil
+		case revision != state.TemplateRevision:
+			return deploymentWrite{latest: &template}, nil
 		}
-		change, err := newStagedChange(object, template)
-		return deploymentWrite{stagedChange: &change, restart: writeTemplate}, err
+		return deploymentWrite{}, nil
 	})
 	return revision, err
 }
@@ -81,7 +85,7 @@ func (w deployment) updatedTemplate(ctx context.Context, object *appsv1.Deployme
 // recreate replaces a pod, and returns once that pod is terminating.
 //
 // Kubernetes may have replaced the pod already, for example after an eviction. If the new pod has the requested
-// revision, nothing is left to do. But if the requested change is still in StagedAnnotation, Kubernetes has created the
+// revision, nothing is left to do. But if the requested change is still staged, Kubernetes has created the
 // new pod without it, so recreate restarts the new pod.
 func (w deployment) recreate(ctx context.Context, replacement Replacement, auth WriteAuth) error {
 	if err := replacement.recheck(ctx); err != nil {
@@ -89,14 +93,14 @@ func (w deployment) recreate(ctx context.Context, replacement Replacement, auth 
 	}
 	err := w.write(ctx, "restart", auth, replacement.Deadline, func(d *appsv1.Deployment, state NodeState) (deploymentWrite, error) {
 		oldPodIsReplaced := !hasLastingPod(state) || state.Pod.UID != replacement.Pod.UID
-		switch change, _ := stagedChangeOf(d); {
-		// CurrentRevision is the Deployment's actual template, and TemplateRevision includes the staged change.
+		switch _, latest := stagedChangeOf(d); {
 		case replacement.Revision == state.CurrentRevision && oldPodIsReplaced:
 			return deploymentWrite{}, nil
-		case replacement.Revision == state.CurrentRevision:
-			return deploymentWrite{restart: true}, nil
 		case replacement.Revision == state.TemplateRevision:
-			return deploymentWrite{stagedChange: &change, restart: true}, nil
+			return deploymentWrite{latest: &latest, restartWith: &latest}, nil
+		case replacement.Revision == state.CurrentRevision:
+			current, err := RevisionTemplate(ctx, w.clients, state.CurrentRevision)
+			return deploymentWrite{latest: &latest, restartWith: &current}, err
 		case oldPodIsReplaced: // another writer's template has replaced the pod
 			return deploymentWrite{}, nil
 		}
@@ -120,20 +124,19 @@ func (w deployment) recreate(ctx context.Context, replacement Replacement, auth 
 	})
 }
 
-// scale sets the replicas. It also writes a staged change to the pod template, so that the next pod gets the latest
-// template, as it does in a StatefulSet that was scaled to zero.
+// scale sets the replicas. The next pod gets the latest template, as it does in a StatefulSet that was scaled to zero.
 func (w deployment) scale(ctx context.Context, replicas int, auth WriteAuth) error {
 	return w.write(ctx, "scale", auth, time.Time{}, func(object *appsv1.Deployment, state NodeState) (deploymentWrite, error) {
 		if state.Replicas == replicas {
 			return deploymentWrite{}, nil
 		}
-		change, _ := stagedChangeOf(object)
-		return deploymentWrite{stagedChange: &change, restart: true, replicas: &replicas}, nil
+		_, latest := stagedChangeOf(object)
+		return deploymentWrite{latest: &latest, restartWith: &latest, replicas: &replicas}, nil
 	})
 }
 
 // write sends the patch that decide returns, with the fencing token of the network's lock (see WriteAuth). It fails if
-// a nonzero deadline has passed. Afterwards it removes Rollcall as the field manager of the template.
+// a nonzero deadline has passed. Afterwards it removes Rollcall as the field manager of the template and the pause.
 func (w deployment) write(
 	ctx context.Context, verb string, auth WriteAuth, deadline time.Time, decide func(*appsv1.Deployment, NodeState) (deploymentWrite, error),
 ) error {
@@ -149,40 +152,45 @@ func (w deployment) write(
 		}
 		// The patch applies only to this resource version, so the Deployment cannot become unsafe to restart between
 		// this check and the write.
-		if blocker := restartBlockerOf(object); blocker != nil && edit.restart && (state.ExpectsPod || state.Pod != nil) {
+		if blocker := restartBlockerOf(object); blocker != nil && edit.restartWith != nil && (state.ExpectsPod || state.Pod != nil) {
 			return nil, nil, blocker
 		}
-		return edit.patch(fmt.Sprintf("%d-%d", auth.Token, object.Generation))
+		return edit.patch(object, fmt.Sprintf("%d-%d", auth.Token, object.Generation))
 	})
 	if err != nil || object == nil {
 		return err
 	}
 	return w.object().setManagers(ctx, object, auth, func(object *appsv1.Deployment) ([]metav1.ManagedFieldsEntry, bool) {
-		return fieldmanager.ReleaseSubtrees(object.ManagedFields, []string{"spec", "template"})
+		return fieldmanager.ReleaseSubtrees(object.ManagedFields, []string{"spec", "template"}, []string{"spec", "paused"})
 	})
 }
 
 // patch returns the spec and the annotations of a write. restartID is a value that RestartAnnotation has never had.
-func (e deploymentWrite) patch(restartID string) (spec map[string]any, annotations map[string]string, err error) {
-	spec, annotations, template := map[string]any{}, map[string]string{}, map[string]any{}
+func (e deploymentWrite) patch(object *appsv1.Deployment, restartID string) (spec map[string]any, annotations map[string]string, _ error) {
+	spec, inSpec := map[string]any{}, object.Spec.Template
+	switch {
+	case e.restartWith != nil:
+		inSpec, spec["paused"] = *e.restartWith, nil
+	case e.pauses, object.Spec.Paused:
+		inSpec, spec["paused"] = *e.latest, true
+	}
 	if e.replicas != nil {
 		spec["replicas"] = *e.replicas
 	}
-	if e.stagedChange != nil {
-		var value []byte
-		switch {
-		case e.stagedChange.FromRevision == "": // no change is staged; value stays empty, which removes the annotation
-		case e.restart:
-			err = utiljson.Unmarshal(e.stagedChange.Patch, &template)
-		default:
-			value, err = json.Marshal(e.stagedChange)
-		}
-		annotations[StagedAnnotation] = string(value)
+	annotation, err := stagedAnnotationFor(object, inSpec, *e.latest)
+	if err != nil {
+		return nil, nil, err
 	}
-	if e.restart && err == nil {
-		spec["template"], err = template, unstructured.SetNestedField(template, restartID, "metadata", "annotations", RestartAnnotation)
+	difference, err := templateDifference(object.Spec.Template, inSpec)
+	if err != nil {
+		return nil, nil, err
 	}
-	return spec, annotations, err
+	template := map[string]any{}
+	if err = utiljson.Unmarshal(difference, &template); err == nil && e.restartWith != nil {
+		err = unstructured.SetNestedField(template, restartID, "metadata", "annotations", RestartAnnotation)
+	}
+	spec["template"] = template
+	return spec, map[string]string{StagedAnnotation: annotation}, err
 }
 
 func (w deployment) dryRunRestart(ctx context.Context) error {

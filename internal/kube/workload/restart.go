@@ -178,7 +178,7 @@ func (w *statefulSet) recreate(ctx context.Context, pods []Replacement, revision
 	default:
 		return fault.New(fault.Refused, "StatefulSet %s cannot create a pod with revision %s: its pod template has revision %s",
 			w.name, revision, set.Status.UpdateRevision).
-			WithAdvice("deploy the pod template first: %s", remedy.Roll())
+			WithAdvice("deploy the pod template first: %s", remedy.RollOutdated())
 	}
 	var afterRestart OnDeleteReason
 	// Restore an existing pin after the restart, because the other pods still need it. A StatefulSet with one replica
@@ -231,7 +231,7 @@ func (w *statefulSet) setStrategyUnlessEdited(ctx context.Context, checked *apps
 		return err
 	}
 	return fault.New(fault.Refused, "the pod template of StatefulSet %s was changed during the restart, so no pod was deleted", w.name).
-		WithAdvice("to deploy the changed template, run: %s", remedy.Roll())
+		WithAdvice("to deploy the changed template, run: %s", remedy.RollOutdated())
 }
 
 // deletePods deletes pods. If wait is true, it returns only when their successors exist.

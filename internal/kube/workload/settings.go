@@ -4,6 +4,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
@@ -20,6 +21,7 @@ type Settings struct {
 	MinReadySeconds         int32
 	// PrunesRevisions is true if Kubernetes deletes a revision as soon as no pod uses it.
 	PrunesRevisions bool
+	HasGuardedLabel bool
 	GitOps          GitOpsState
 }
 
@@ -28,6 +30,7 @@ func settingsOf(set *appsv1.StatefulSet) Settings {
 	settings := Settings{
 		Controller: controllerOf(set), Replicas: Replicas(set), MinReadySeconds: set.Spec.MinReadySeconds,
 		PrunesRevisions: limit != nil && *limit == 0, GitOps: gitOpsOf(set), DeletesClaimsWhenScaled: deletesClaimsWhenScaled(set),
+		HasGuardedLabel: set.Labels[v1alpha1.GuardedLabel] == "true",
 	}
 	for i := range set.Spec.VolumeClaimTemplates {
 		settings.VolumeClaimNames = append(settings.VolumeClaimNames, set.Spec.VolumeClaimTemplates[i].Name)

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/strategicpatch"
+	"k8s.io/utils/ptr"
 
 	"github.com/rollcall-dev/rollcall/internal/kube"
 )
@@ -22,15 +24,10 @@ import (
 // This file lets Rollcall treat a Deployment like a StatefulSet with a paused rollout. It names the Deployment's pod
 // templates as revisions, and stores a template change without deploying it.
 //
-// An edit of a Deployment's template restarts its pod, so Workloads.Apply only stages the change: it stores the change
-// in an annotation until the next restart.
-//
-// Pausing the Deployment with spec.paused would not be safe. Suppose that it is paused during a restart, while the old
-// pod is still terminating. Its controller then scales the ReplicaSet up again, and two pods run with the same
-// consensus key.
+// A paused Deployment has its staged change in its pod template, and its active ReplicaSet has the current revision. While a Deployment is
+// not paused, an edit of the template would restart the pod, so a staged change waits in StagedAnnotation.
 
-// StagedAnnotation of a Deployment holds a change of the pod template that is not deployed yet. Rollcall can deploy it
-// when it next restarts the pod.
+// StagedAnnotation of a Deployment that is not paused holds a change of the pod template that is not deployed yet.
 const StagedAnnotation = "rollcall.dev/staged"
 
 // RestartAnnotation of a Deployment's pod template gets a new value for each restart. It does not affect the revision's
@@ -79,17 +76,43 @@ func stagedChangeOf(object *appsv1.Deployment) (stagedChange, corev1.PodTemplate
 	return stagedChange{}, current
 }
 
-// newStagedChange returns the change that gives a Deployment a pod template; the zero value if it has that template.
-func newStagedChange(object *appsv1.Deployment, template corev1.PodTemplateSpec) (stagedChange, error) {
-	change := stagedChange{FromRevision: revisionOf(object.Name, object.Spec.Template), StagedAt: metav1.Now()}
-	if change.FromRevision == revisionOf(object.Name, template) {
-		return stagedChange{}, nil
+// stagedAnnotationFor returns the value of StagedAnnotation that leads from the template in a Deployment's spec to the latest one; empty if
+// they are equal.
+func stagedAnnotationFor(object *appsv1.Deployment, inSpec, latest corev1.PodTemplateSpec) (string, error) {
+	change := stagedChange{FromRevision: revisionOf(object.Name, inSpec), StagedAt: metav1.Now()}
+	revision := revisionOf(object.Name, latest)
+	if change.FromRevision == revision {
+		return "", nil
 	}
-	before, errBefore := json.Marshal(withEmptyRestartAnnotation(normalized(object.Spec.Template)))
-	after, errAfter := json.Marshal(withEmptyRestartAnnotation(normalized(template)))
-	patch, err := strategicpatch.CreateTwoWayMergePatch(before, after, template)
-	change.Patch = patch
-	return change, errors.Join(errBefore, errAfter, err)
+	if earlier, template := stagedChangeOf(object); earlier.FromRevision != "" && revisionOf(object.Name, template) == revision {
+		change.StagedAt = earlier.StagedAt
+	}
+	var err error
+	if change.Patch, err = templateDifference(inSpec, latest); err != nil {
+		return "", err
+	}
+	value, err := json.Marshal(change)
+	return string(value), err
+}
+
+// templateDifference returns the strategic merge patch between two pod templates.
+func templateDifference(from, to corev1.PodTemplateSpec) ([]byte, error) {
+	before, errBefore := json.Marshal(withEmptyRestartAnnotation(normalized(from)))
+	after, errAfter := json.Marshal(withEmptyRestartAnnotation(normalized(to)))
+	patch, err := strategicpatch.CreateTwoWayMergePatch(before, after, to)
+	return patch, errors.Join(errBefore, errAfter, err)
+}
+
+// canPause reports whether a Deployment is not paused, and may be paused now. Suppose that it is paused during a restart, while the old pod is
+// still terminating. Its controller then scales the old ReplicaSet up again, and two pods run with the same consensus key. So the
+// ReplicaSet of the template must be the active one, which its pod shows, or its failure to create a pod.
+//
+// manifests/cluster/guard.yaml has the same rule for other clients.
+func canPause(object *appsv1.Deployment) bool {
+	status := object.Status
+	cannotCreatePod := slices.ContainsFunc(status.Conditions, func(c appsv1.DeploymentCondition) bool { return c.Type == appsv1.DeploymentReplicaFailure })
+	isRolledOut := status.Replicas == status.UpdatedReplicas && (status.Replicas > 0 || ptr.Deref(object.Spec.Replicas, 1) == 0 || cannotCreatePod)
+	return !object.Spec.Paused && controllerOf(object) == "" && status.ObservedGeneration >= object.Generation && isRolledOut
 }
 
 // withEmptyRestartAnnotation adds an empty RestartAnnotation, so that a patch between two templates never deletes the
@@ -118,11 +141,9 @@ func deploymentRevision(ctx context.Context, c *kube.Clients, revision string) (
 	if err != nil {
 		return template, firstWrittenAt, err
 	}
-	replicaSets, err := c.Kube.AppsV1().ReplicaSets(c.Namespace).List(ctx, metav1.ListOptions{
-		LabelSelector: metav1.FormatLabelSelector(d.Spec.Selector),
-	})
+	replicaSets, err := replicaSetsOf(ctx, c, d)
 	if err != nil {
-		return template, firstWrittenAt, kube.WrapAPIError(err, "list", "replicasets.apps", c.Namespace, "")
+		return template, firstWrittenAt, err
 	}
 	found := false
 	consider := func(t corev1.PodTemplateSpec, at time.Time) {
@@ -134,11 +155,20 @@ func deploymentRevision(ctx context.Context, c *kube.Clients, revision string) (
 	if s, t := stagedChangeOf(d); s.FromRevision != "" {
 		consider(t, s.StagedAt.Time)
 	}
-	for i := range replicaSets.Items {
-		consider(replicaSets.Items[i].Spec.Template, replicaSets.Items[i].CreationTimestamp.Time)
+	for i := range replicaSets {
+		consider(replicaSets[i].Spec.Template, replicaSets[i].CreationTimestamp.Time)
 	}
 	if !found {
 		err = apierrors.NewNotFound(appsv1.Resource("replicasets"), revision)
 	}
 	return template, firstWrittenAt, kube.WrapAPIError(err, "find", "revision", c.Namespace, revision)
+}
+
+// replicaSetsOf returns the ReplicaSets that match a Deployment's selector.
+func replicaSetsOf(ctx context.Context, c *kube.Clients, object *appsv1.Deployment) ([]appsv1.ReplicaSet, error) {
+	list, err := c.Kube.AppsV1().ReplicaSets(c.Namespace).List(ctx, metav1.ListOptions{LabelSelector: metav1.FormatLabelSelector(object.Spec.Selector)})
+	if err != nil {
+		return nil, kube.WrapAPIError(err, "list", "replicasets.apps", c.Namespace, "")
+	}
+	return list.Items, nil
 }

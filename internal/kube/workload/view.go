@@ -47,7 +47,7 @@ func newView(kind roster.Kind, meta metav1.ObjectMeta, template corev1.PodTempla
 }
 
 // deploymentAsStatefulSet presents a Deployment as a StatefulSet with a paused rollout. The update revision includes
-// the change in StagedAnnotation, and the current revision is the Deployment's actual template.
+// the change in StagedAnnotation, and the current revision is the template in the Deployment's spec.
 func deploymentAsStatefulSet(object *appsv1.Deployment) *appsv1.StatefulSet {
 	change, template := stagedChangeOf(object)
 	s := newView(roster.Deployment, object.ObjectMeta, template)

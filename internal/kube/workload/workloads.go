@@ -148,8 +148,11 @@ type NodeState struct {
 	// HasUnobservedChange is true while the revisions describe an earlier spec of the StatefulSet, or while
 	// a Deployment's controller has yet to stop a replaced pod.
 	HasUnobservedChange bool
-	// IsRolloutPaused is true if a change of the pod template restarts no pod.
+	// IsRolloutPaused is true if Workloads.Apply can stage a pod template, and need not pause the rollout first.
 	IsRolloutPaused bool
+	// CanPause is true for a Deployment that is not paused, so that another client's edit of the template would restart its pod, and that
+	// PauseRollout can pause now.
+	CanPause bool
 	// OnDeleteReason is why Rollcall has set the OnDelete strategy; empty if it has not. The reason OnDeleteForPin,
 	// called a pin, lasts until all pods are updated. CanUnpin is true if there is a pin, and all pods have been
 	// updated.

@@ -290,7 +290,7 @@ func TestWhatIsFoundAndWhatIsDone(t *testing.T) {
 		"a template that is only told": {change: func(s *scene) { s.waits(5).rolls().n.Spec.Drift.Policy = "report" },
 			found: "TemplateWaits StatefulSet validator", held: "reported only: spec.drift.roll has no effect under the policy report; set spec.drift.templates to roll"},
 		"a template that has failed": {change: func(s *scene) { s.waits(5).rolls().failed("TimedOut") },
-			found: "TemplateWaits StatefulSet validator", held: "not repaired: a roll of this template failed; fix the template, or run kubectl rollcall roll"},
+			found: "TemplateWaits StatefulSet validator", held: "not repaired: a roll of this template failed; fix the template, or run kubectl rollcall roll --outdated"},
 		"a template after a roll that was refused": {change: func(s *scene) { s.waits(5).rolls().failed("Refused") }, found: "TemplateWaits StatefulSet validator", repair: "roll to 5 (5)"},
 		"a template that was mended since": {change: func(s *scene) {
 			s.waits(5).rolls().failed("TimedOut")

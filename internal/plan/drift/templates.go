@@ -135,7 +135,7 @@ func (f *finder) lacksFutureImage(ordinal int) bool {
 // rollCommand returns the command that deploys the pending templates of the given nodes. The command has --no-rollback
 // if a user has requested one of those templates with that flag before.
 func (f *finder) rollCommand(nodes roster.Ordinals) remedy.Command {
-	return remedy.Roll().WithParameter(operation.ParamNoRollback, slices.ContainsFunc(nodes, rollout.NewPlanner(f.vnet, f.observed.NodeStates).IsIrreversible))
+	return remedy.RollOutdated().WithParameter(operation.ParamNoRollback, slices.ContainsFunc(nodes, rollout.NewPlanner(f.vnet, f.observed.NodeStates).IsIrreversible))
 }
 
 // templateHasFailed reports whether a validator has failed to sign with the pending template of one of the given nodes.

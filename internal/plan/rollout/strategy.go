@@ -13,14 +13,16 @@ import (
 // RollingUpdate, a pod whose ordinal is below the partition is recreated from status.currentRevision. With OnDelete, a
 // pod is recreated from the pod template. Setting OnDelete for that purpose is called pinning the template.
 
-// UpdatesToPause returns the updates that pause the StatefulSets' rollouts with a partition, so that an edit of a pod
+// UpdatesToPause returns the updates that pause the workloads' rollouts, so that an edit of a pod
 // template restarts no pod. It covers the validators in status.roster, the validators in desired, and the followers.
 // The updates also remove any OnDelete strategy that Rollcall has set and no longer needs.
 func (f *Planner) UpdatesToPause(desired roster.Ordinals) (updates []workload.Update) {
 	for _, ordinal := range f.states.ExpectedNodes() {
 		state := f.states.ByOrdinal[ordinal]
 		managed := desired.Has(ordinal) || roster.IsFollower(ordinal) || network.RosterEntryOf(f.vnet, ordinal) != nil
-		if !state.IsRolloutPaused && managed || state.IsOnDeleteObsolete() {
+		// A run needs the partition of a StatefulSet, whereas it can stage its changes in any Deployment.
+		needsPause := !state.IsRolloutPaused || state.CanPause && f.vnet.PausesRollouts()
+		if needsPause && managed || state.IsOnDeleteObsolete() {
 			updates = append(updates, workload.Update{Ordinal: ordinal, Strategy: workload.PauseRollout})
 		}
 	}

@@ -38,7 +38,7 @@ func (d *Document) RestoredNetwork(existing *v1alpha1.ValidatorNetwork) (*v1alph
 	restored.Labels, restored.Annotations = d.Network.Labels, d.Network.Annotations
 	desiredCount := network.TargetCount(restored, network.CountInputs{})
 	dropPodTransitions(restored.Status.Roster)
-	restored.Status.Followers, restored.Status.ConfigMaps = nil, nil
+	restored.Status.Followers, restored.Status.ConfigMaps, restored.Status.Needs = nil, nil, nil
 	restored.Status.ProvenRevisions = nil // the StatefulSet revisions that were known to work for the pods at the time of the backup
 	if existing == nil {
 		restored.Spec.Validators = desiredCount

@@ -3,11 +3,13 @@ package network
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"slices"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
@@ -101,7 +103,15 @@ func (s *Store) Recreate(ctx context.Context, chainID string, dryRun bool) error
 	options := metav1.DeleteOptions{Preconditions: metav1.NewUIDPreconditions(string(n.UID))}
 	if dryRun {
 		options.DryRun = []string{metav1.DryRunAll}
-		return explainAPIError(objects.Delete(ctx, n.Name, options), "delete", n.Namespace, n.Name)
+		if err := objects.Delete(ctx, n.Name, options); !kube.IsGuardDenial(err) {
+			return explainAPIError(err, "delete", n.Namespace, n.Name)
+		}
+		return nil
+	}
+	// The status still lists the validators of the previous chain as bonded.
+	teardown := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:"true"}}}`, v1alpha1.TeardownAnnotation)
+	if _, err := objects.Patch(ctx, n.Name, types.MergePatchType, teardown, metav1.PatchOptions{FieldManager: fieldManager}); err != nil {
+		return explainAPIError(err, "patch", n.Namespace, n.Name)
 	}
 	// Ignore cancellation, because an interruption between the delete and the create would lose the spec. Create the
 	// object even if the delete returns an error, because the delete might have succeeded and only its response was

@@ -198,8 +198,9 @@ func (s *Store) writeReplica(ctx context.Context, target *replica, desired, spec
 // patchSpec sets one cluster's spec to targetSpec, and writes the stamp in the same request.
 func (s *Store) patchSpec(ctx context.Context, target *replica, targetSpec document) error {
 	patch := mergePatch(document{"spec": target.stored["spec"]}, document{"spec": targetSpec})
-	if target.nextStamp != "" && target.nextStamp != target.network.Annotations[stampAnnotation] {
-		patch["metadata"] = document{"annotations": document{stampAnnotation: target.nextStamp}}
+	stored := target.network.Annotations
+	if target.nextStamp != "" && (target.nextStamp != stored[stampAnnotation] || target.cluster != stored[memberAnnotation]) {
+		patch["metadata"] = document{"annotations": document{stampAnnotation: target.nextStamp, memberAnnotation: target.cluster}}
 	}
 	return s.patch(ctx, target, patch)
 }

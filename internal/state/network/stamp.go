@@ -20,6 +20,9 @@ import (
 // stampAnnotation holds the stamp. It is written in the same request as the spec.
 const stampAnnotation = "rollcall.dev/replicated"
 
+// memberAnnotation has the name of the member cluster that stores the copy. The guard compares it with the cluster of each needed object.
+const memberAnnotation = "rollcall.dev/member"
+
 // membershipSection names the section that has both spec.wanted and spec.retired, because the two fields together
 // select the validators. Every other field of the spec is a separate section. The exceptions are spec.token and
 // spec.validators, which are in no section; see validatorsFor.
@@ -59,6 +62,7 @@ func stampOf(n *v1alpha1.ValidatorNetwork) (s stamp) {
 func withoutStamp(annotations map[string]string) map[string]string {
 	annotations = maps.Clone(annotations)
 	delete(annotations, stampAnnotation)
+	delete(annotations, memberAnnotation)
 	return annotations
 }
 

@@ -28,7 +28,8 @@ func TestWhichPodsTheGuardProtects(t *testing.T) {
 				n.Status.Roster[6] = v1alpha1.RosterEntry{Ordinal: 6, InFlight: &v1alpha1.InFlightTx{}}
 			}, shared(7, 5, "node-6"),
 		},
-		"no chain yet": {func(n *network) { n.Status.Roster = nil }, nil},
+		"an operator owns it": {func(n *network) { n.Status.Needs = &v1alpha1.Needs{OperatedWorkloads: []string{"statefulset/node"}} }, nil},
+		"no chain yet":        {func(n *network) { n.Status.Roster = nil }, nil},
 		"workloads of their own": {
 			func(n *network) {
 				n.Spec.Workload = v1alpha1.WorkloadSpec{
@@ -37,15 +38,16 @@ func TestWhichPodsTheGuardProtects(t *testing.T) {
 						{Name: "b", Deployment: "b"}, {Name: "c", StatefulSet: "pair", Replica: 1}, {Name: "d", Selector: "app=d"},
 						{Name: "a2", StatefulSet: "a2", SignsFor: "a"},
 					},
-					Followers: []v1alpha1.FollowerSpec{{Name: "sentry", StatefulSet: "sentry"}},
+					Followers: []v1alpha1.FollowerSpec{{Name: "sentry", StatefulSet: "sentry"}, {Name: "rpc", StatefulSet: "rpc"}},
 				}
-				n.Status.Roster = n.Status.Roster[:5]
+				n.Status.Roster, n.Status.Needs = n.Status.Roster[:5], &v1alpha1.Needs{Followers: []string{"sentry"}}
 				n.Status.Roster[4].State = "Elsewhere"
 			},
 			[]v1alpha1.WorkloadStatus{
-				{Name: "deployment/b", NeededPods: 1, Validator: "b"}, {Name: "statefulset/a", NeededPods: 1, Validator: "a"},
-				{Name: "statefulset/a2", NeededPods: 1, Validator: "a"}, {Name: "statefulset/e"},
-				{Name: "statefulset/pair", NeededPods: 2, Validator: "c"}, {Name: "statefulset/sentry"},
+				{Name: "deployment/b", NeededPods: 1, Validator: "b", HasOnePod: true}, {Name: "statefulset/a", NeededPods: 1, Validator: "a"},
+				{Name: "statefulset/a2", NeededPods: 1, Validator: "a"}, {Name: "statefulset/e", HasOnePod: true},
+				{Name: "statefulset/pair", FirstPod: 1, NeededPods: 2, Validator: "c"}, {Name: "statefulset/rpc"},
+				{Name: "statefulset/sentry", NeededPods: 1, Follower: "sentry"},
 			},
 		},
 	} {

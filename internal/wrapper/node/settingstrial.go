@@ -68,7 +68,7 @@ func (c Config) chooseSettings(log *slog.Logger) (trial settingsTrial, err error
 	trial.usesLastGood = trial.hasChanged && hasRejected && maps.Equal(rejected.Files, trial.configMapFiles)
 	if trial.usesLastGood {
 		log.Warn("the settings in ConfigMap chain-settings have failed in this pod: using the last settings that worked; "+
-			"fix the ConfigMap and run "+remedy.Roll().String(), "validator", c.Name)
+			"fix the ConfigMap and run "+remedy.RollOutdated().String(), "validator", c.Name)
 	}
 	return trial, nil
 }
@@ -107,7 +107,7 @@ func (t settingsTrial) recordFailure(cause string) error {
 			return err
 		}
 		return fault.New(nodeapi.ExitCodeBadSettings, "%s failed with changed settings: %s", t.config.Name, cause).
-			WithAdvice("the container restarts with the last settings that worked; fix ConfigMap chain-settings and run %s", remedy.Roll())
+			WithAdvice("the container restarts with the last settings that worked; fix ConfigMap chain-settings and run %s", remedy.RollOutdated())
 	}
 	return nil
 }

@@ -163,7 +163,7 @@ func ReportReverted(ctx context.Context, session *step.Session, nodeStates *work
 	}
 }
 
-// PauseRollouts configures the StatefulSets so that Kubernetes restarts no validator when a pod template changes. It
+// PauseRollouts configures the workloads so that Kubernetes restarts no validator when a pod template changes. It
 // returns the current workloads.
 func (g *Gate) PauseRollouts(ctx context.Context) (*workload.NodeStates, error) {
 	nodeStates, err := g.ListNodeStates(ctx)

@@ -126,7 +126,7 @@ func checkNodeCanHalt(ctx context.Context, session *step.Session, snapshot *cens
 		return outdated
 	case wrapperReport != nil && isSet && wrapperReport.HaltHeight != change.Height:
 		return fault.New(fault.Refused, "the rollcall-node of %s has not applied the halt height", displayName).
-			WithAdvice("%s, then run: %s", remedy.UpdateRollcallNode.WithText("update the rollcall-node image in the pod template"), remedy.Roll())
+			WithAdvice("%s, then run: %s", remedy.UpdateRollcallNode.WithText("update the rollcall-node image in the pod template"), remedy.RollOutdated())
 	case validator != nil && validator.Node != nil && predatesSDK050(validator.Node.Version):
 		return fault.New(fault.Refused, "%s runs CometBFT %s: before Cosmos SDK 0.50, a restarted node continues above its halt height",
 			displayName, validator.Node.Version).
@@ -159,7 +159,7 @@ func checkTemplate(ctx context.Context, session *step.Session, snapshot *census.
 	if err != nil || !hasPendingChange {
 		return err
 	}
-	advice := remedy.New("%s, or deploy it first: %s", remedy.FixTemplate.WithText("revert the change"), remedy.Roll())
+	advice := remedy.New("%s, or deploy it first: %s", remedy.FixTemplate.WithText("revert the change"), remedy.RollOutdated())
 	if state.TemplateImage != workload.NodeContainer(state.Pod).Image {
 		advice = remedy.New("%s; the upgrade's image belongs only in spec.upgrades until the height", advice)
 	}

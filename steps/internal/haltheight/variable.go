@@ -30,7 +30,7 @@ import (
 // manualHaltAdvice is the advice for nodes whose halt height Rollcall cannot set.
 var manualHaltAdvice = remedy.New(
 	"without an entry in spec.upgrades, set halt-height in the nodes' settings and run %s; at the halt, remove the setting and run: %s",
-	remedy.Roll(), remedy.RecoverWith("IMAGE"))
+	remedy.RollOutdated(), remedy.RecoverWith("IMAGE"))
 
 func variableAdvice(vnet *v1alpha1.ValidatorNetwork) remedy.Advice {
 	return remedy.New("set the chain option %s after the binary's file name, such as GAIAD_HALT_HEIGHT for gaiad: %s",

@@ -63,7 +63,7 @@ func (f *Failure) RestartError(nodeStates *workload.NodeStates) error {
 			WithAdvice("%s, then %s; to deploy the pod template without a rollback, run: %s",
 				remedy.FixNode.WithText("make sure that registry %s responds, has the image and accepts the previous pull secret",
 					workload.Registry(f.Image)),
-				remedy.RunCommandAgain, remedy.Roll().WithParameter(operation.ParamNoRollback, true))
+				remedy.RunCommandAgain, remedy.RollOutdated().WithParameter(operation.ParamNoRollback, true))
 	}
 	advice := workload.PullFailureAdvice(f.Image)
 	if strings.Contains(f.Cause, "ErrImageNeverPull") {

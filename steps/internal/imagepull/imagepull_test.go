@@ -126,7 +126,7 @@ func TestWhatAFailedPullIsBlamedOn(t *testing.T) {
 			want: Failure{CausedByTemplate: true}, advice: "registry r.example responds",
 		},
 		"the previous image": {
-			next: "[{name: node, image: 'chain:v2'}]", failing: "chain:v1", message: "not found", want: Failure{OnlyForRollback: true}, advice: "roll --no-rollback",
+			next: "[{name: node, image: 'chain:v2'}]", failing: "chain:v1", message: "not found", want: Failure{OnlyForRollback: true}, advice: "roll --outdated --no-rollback",
 		},
 		"a registry that hangs": {next: "[" + always + "]", failing: "chain:v1", message: steptest.PullHangs, advice: "has not ended within 1m0s"},
 	} {

@@ -49,7 +49,7 @@ func (t *startErrorTracker) stuckError(ordinal int, cause string) *StuckError {
 	case nodelog.DataUnreadable(cause) && !t.outdated.Has(ordinal):
 		advice = remedy.New("if its chain data is damaged, run %s; otherwise %s", remedy.Resync(t.layout.Name(ordinal)), advice)
 	case t.outdated.Has(ordinal): // the StatefulSet's partition would recreate the pod with the same failing revision
-		advice = remedy.New("the pod lacks its current template; deploy it with %s, and %s", remedy.Roll(t.layout.Name(ordinal)), remedy.RunCommandAgain)
+		advice = remedy.New("the pod lacks its current template; deploy it with %s, and %s", remedy.RollOutdated(t.layout.Name(ordinal)), remedy.RunCommandAgain)
 	default:
 		mustKeepPod = false
 	}

@@ -102,6 +102,7 @@ func ReconcileOnce(ctx context.Context, s *step.Session, opts Options, runOperat
 	outcome.memo = opts.Memo
 	needsRepair := err == nil && outcome.Ending == ""
 	outcome.updateDrainGuard(ctx, s, needsRepair)
+	outcome.trackNeeds(ctx, s) // afterwards, because the drain guard reads the peers
 	switch {
 	case err != nil:
 	case needsRepair:

@@ -80,7 +80,7 @@ func (r *Runner) retry(ctx context.Context, ordinal int, ending transition.Endin
 	if ending.RevertsRevision {
 		r.session.RecordEvent(ctx, network.EventWarning, v1alpha1.EventRevisionRestored,
 			remedy.New("%s was rolled back: its new pod got a pod template that was edited during the %s; deploy that template with: %s",
-				r.session.Layout.Name(ordinal), transition.TraitsOf(r.PendingTransition(ordinal)).Noun, remedy.Roll()).String())
+				r.session.Layout.Name(ordinal), transition.TraitsOf(r.PendingTransition(ordinal)).Noun, remedy.RollOutdated()).String())
 	}
 	return r.EditTransitions(ctx, roster.Ordinals{ordinal}, func(record *v1alpha1.Transition) {
 		record.ToRevision, record.ConfigMaps, record.NoRollback = revision, nil, true

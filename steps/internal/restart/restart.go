@@ -45,6 +45,12 @@ func (r *Runner) Restart(ctx context.Context, batch map[int]*v1alpha1.Transition
 			return nil, r.VerifyOrRollBack(ctx, nodes, moreRestarts)
 		},
 	})
+	if fault.HasCode(err, fault.TimedOut) && r.session.Layout.HasDeployments() {
+		// The user's fix may be another pod template, which the guard accepts only for a paused Deployment.
+		if _, pauseErr := r.PauseRollouts(ctx); pauseErr != nil {
+			r.session.Log.Warn("the Deployments may not be paused", "error", pauseErr)
+		}
+	}
 	return skipped, err
 }
 

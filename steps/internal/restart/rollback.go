@@ -114,12 +114,12 @@ func (r *Runner) rollBackAndEnd(ctx context.Context, nodeStates *workload.NodeSt
 	if errors.Is(cause, errUnscheduled) {
 		r.session.RecordEvent(ctx, network.EventWarning, v1alpha1.EventUnscheduled, names+" keeps its previous revision: "+step.ErrorLine(cause))
 		return nil, fault.New(fault.TimedOut, "%s %w before the pod template was tried: %w", names, ErrRolledBack, cause).
-			WithAdvice("check that the pods can be scheduled, then run: %s%s", remedy.Roll(), r.unjailAdvice(ordinals))
+			WithAdvice("check that the pods can be scheduled, then run: %s%s", remedy.RollOutdated(), r.unjailAdvice(ordinals))
 	}
 	r.session.RecordEvent(ctx, network.EventWarning, v1alpha1.EventPutBack, names+" was rolled back: "+step.ErrorLine(cause))
-	advice := remedy.New("%s, then run: %s", fix, remedy.Roll())
+	advice := remedy.New("%s, then run: %s", fix, remedy.RollOutdated())
 	if dataAdvice := r.Baselines.AdviceFor(cause); !dataAdvice.IsEmpty() {
-		advice = remedy.New("%s; to continue afterwards, run: %s", dataAdvice, remedy.Roll())
+		advice = remedy.New("%s; to continue afterwards, run: %s", dataAdvice, remedy.RollOutdated())
 	} else if errors.As(cause, new(jailDeadlineExceededError)) {
 		advice = remedy.New("if the restart only needs longer, %s; otherwise %s",
 			remedy.SetFieldTask("raise", "spec.safety.restartSeconds"), advice)

@@ -122,7 +122,7 @@ func (r *Runner) RecheckTrials(ctx context.Context, snapshot *census.Census) err
 			}
 		}
 		return fault.New(fault.Refused, "no further validator is restarted").Because("%w", failure).
-			WithAdvice("if the change is the cause, %s; then run: %s", remedy.FixTemplate.WithText("fix or revert it"), remedy.Roll())
+			WithAdvice("if the change is the cause, %s; then run: %s", remedy.FixTemplate.WithText("fix or revert it"), remedy.RollOutdated())
 	}
 	return nil
 }

@@ -74,6 +74,8 @@ type Cluster struct {
 	DeniesPods bool
 	// ShowsSettings lets the runs get Services and all ConfigMaps.
 	ShowsSettings bool
+	// ShownConfigMap is a further ConfigMap that the runs may get.
+	ShownConfigMap string
 	// NodeOptions must be set before the first pod is created.
 	NodeOptions NodeOptions
 

@@ -34,7 +34,7 @@ const EnvPrefix = "env-"
 
 // Get implements ConfigMapInterface.
 func (m configMapClient) Get(ctx context.Context, name string, _ metav1.GetOptions) (*corev1.ConfigMap, error) {
-	if !strings.HasPrefix(name, EnvPrefix) && !m.c.cluster.ShowsSettings {
+	if !strings.HasPrefix(name, EnvPrefix) && !m.c.cluster.ShowsSettings && name != m.c.cluster.ShownConfigMap {
 		return nil, forbidden(ConfigMaps)
 	}
 	return copied[*corev1.ConfigMap](m.c.get(ctx, ConfigMaps, name))

@@ -9,12 +9,14 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apiequality "k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/klog/v2"
 	"k8s.io/kubernetes/pkg/controller"
+	deploymentutil "k8s.io/kubernetes/pkg/controller/deployment/util"
 )
 
 // This file models the Deployment and ReplicaSet controllers for at most one replica. It keeps the rules that
 // decide whether pods overlap: Recreate waits only for the pods of other ReplicaSets, and a ReplicaSet does not
-// count a terminating pod. Every claim is ReadWriteOncePod, so a second pod exists but does not start.
+// count a terminating pod. A paused Deployment without an active ReplicaSet scales up its newest one. Every claim is ReadWriteOncePod, so a second pod exists but does not start.
 
 const generatedSuffix = "--"
 
@@ -32,13 +34,18 @@ func (c *Cluster) PodsIn(slot string) []*corev1.Pod {
 // queueDeployments runs the controllers after a change of a Deployment or of its pod.
 func (c *Cluster) queueDeployments(change Change) {
 	p, _ := change.New.(*corev1.Pod)
-	stops := change.Resource == Pods && (p == nil || p.DeletionTimestamp != nil)
-	if len(c.objects[Deployments]) == 0 || !stops && change.Resource != Deployments {
+	startsOrStops := change.Resource == Pods && (p == nil || p.DeletionTimestamp != nil || change.Old == nil)
+	if len(c.objects[Deployments]) == 0 || !startsOrStops && change.Resource != Deployments {
 		return
 	}
 	c.clock.After(controllerDelay, func() {
 		for _, d := range all[*appsv1.Deployment](c, Deployments) {
-			c.syncDeployment(d)
+			if d.Spec.Paused {
+				c.syncPaused(d)
+			} else {
+				c.syncDeployment(d)
+			}
+			c.updateDeploymentStatus(d)
 		}
 	})
 	c.clock.After(2*controllerDelay, func() {
@@ -62,6 +69,37 @@ func (c *Cluster) syncDeployment(d *appsv1.Deployment) {
 	}
 	if !waits || d.Spec.Strategy.Type != appsv1.RecreateDeploymentStrategyType {
 		c.scaleReplicaSet(current, *d.Spec.Replicas)
+	}
+}
+
+func (c *Cluster) replicaSetsOf(d *appsv1.Deployment) []*appsv1.ReplicaSet {
+	return slices.DeleteFunc(all[*appsv1.ReplicaSet](c, ReplicaSets), func(set *appsv1.ReplicaSet) bool { return !metav1.IsControlledBy(set, d) })
+}
+
+func (c *Cluster) syncPaused(d *appsv1.Deployment) {
+	sets := c.replicaSetsOf(d)
+	if set := deploymentutil.FindActiveOrLatest(deploymentutil.FindNewReplicaSet(d, sets), oldReplicaSets(d, sets)); set != nil {
+		c.scaleReplicaSet(set, *d.Spec.Replicas)
+	}
+}
+
+func oldReplicaSets(d *appsv1.Deployment, sets []*appsv1.ReplicaSet) []*appsv1.ReplicaSet {
+	_, old := deploymentutil.FindOldReplicaSets(d, sets)
+	return old
+}
+
+func (c *Cluster) updateDeploymentStatus(d *appsv1.Deployment) {
+	updated := *d
+	updated.Status = appsv1.DeploymentStatus{ObservedGeneration: d.Generation}
+	for _, set := range c.replicaSetsOf(d) {
+		active := int32(len(controller.FilterActivePods(klog.Background(), c.podsOf(set))))
+		updated.Status.Replicas += active
+		if deploymentutil.EqualIgnoreHash(&set.Spec.Template, &d.Spec.Template) {
+			updated.Status.UpdatedReplicas += active
+		}
+	}
+	if !apiequality.Semantic.DeepEqual(updated.Status, d.Status) {
+		c.Put(Deployments, &updated)
 	}
 }
 

@@ -94,10 +94,10 @@ func (p *Plan) planSharedTemplate(ctx context.Context) error {
 	switch {
 	case tool != "":
 		p.addManualTask(remedy.New("in the source from which %s applies it, %s, like the other validators' keys; then run: %s",
-			tool, mountDescription, remedy.Roll()))
+			tool, mountDescription, remedy.RollOutdated()))
 		return nil
 	case volume == nil:
-		p.addManualTask(remedy.New("unless the pods get their keys in another way, %s; then run: %s", mountDescription, remedy.Roll()))
+		p.addManualTask(remedy.New("unless the pods get their keys in another way, %s; then run: %s", mountDescription, remedy.RollOutdated()))
 		return nil
 	}
 	p.setManifestNote()
@@ -175,7 +175,7 @@ func (p *Plan) planRoll(ctx context.Context, template *corev1.PodTemplateSpec) e
 	}
 	p.Roll = needsRoll && !hasOtherChanges
 	if needsRoll && hasOtherChanges {
-		p.addManualTask(remedy.New("review the other pending changes of the pod templates, and deploy them together: %s", remedy.Roll()))
+		p.addManualTask(remedy.New("review the other pending changes of the pod templates, and deploy them together: %s", remedy.RollOutdated()))
 	}
 	return nil
 }

@@ -26,6 +26,11 @@ func (e *examination) checkGuards(ctx context.Context) {
 	if e.workloads == nil {
 		return // checkWorkloads has failed
 	}
+	if e.network.IsInTeardown() {
+		e.reportWithFix(diag.Guard, diag.Warning, remedy.New("unless you are ending the network: %s", e.kubectlCommand("annotate vnet %s %s-", e.network.Name, v1alpha1.TeardownAnnotation)),
+			"the annotation %s has ended the protection from other tools and from drains", v1alpha1.TeardownAnnotation)
+		return
+	}
 	byCluster := e.layout.GroupByCluster(e.readableValidators(diag.Guard))
 	for _, cluster := range slices.Sorted(maps.Keys(byCluster)) {
 		e.checkGuard(ctx, cluster, byCluster[cluster])
@@ -68,9 +73,12 @@ func (e *examination) checkGuard(ctx context.Context, cluster string, validators
 	if len(guarded) == 0 {
 		return
 	}
-	switch protects, err := admission.Protects(ctx, clients, guarded[0]); {
+	switch protects, err := admission.Protects(ctx, clients, e.network.Name, guarded[0]); {
+	case protects && e.network.Status.Needs == nil:
+		e.reportWithFix(diag.Guard, diag.Warning, remedy.Text("if that lasts, see the check \"drift repair\""),
+			"reconcile has not recorded what the validators need yet, so their keys and claims%s can be deleted", suffix)
 	case protects:
-		e.report(diag.Guard, diag.OK, "the API server%s denies changes that would stop a bonded validator", suffix)
+		e.report(diag.Guard, diag.OK, "the API server%s denies changes that would stop a bonded validator, or delete what it needs", suffix)
 	case apierrors.IsForbidden(err):
 		e.report(diag.Guard, diag.Unknown, "not checked%s: the check is a dry run, for which you need permission to delete %s", suffix, guarded[0])
 	case err != nil:

@@ -16,7 +16,7 @@ import (
 // returns an error if another ValidatorNetwork already manages the same chain nodes on that chain.
 func checkRecreate(ctx context.Context, s *step.Session, chainID string) error {
 	n := s.Network
-	deleteCommand := remedy.Kubectl("delete vnet %s", n.Name).InNamespace(n.Namespace)
+	deleteCommand := remedy.DeleteNetwork(n.Namespace, n.Name)
 	switch {
 	case n.Spec.Clusters != nil: // the network's other clusters would replicate the old object again
 		return fault.New(fault.Refused,

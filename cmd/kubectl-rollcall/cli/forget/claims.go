@@ -141,7 +141,7 @@ func deleteCommands(claims []claim) remedy.Advice {
 	}
 	var commands []remedy.Advice
 	for _, cluster := range slices.Sorted(maps.Keys(objects)) {
-		commands = append(commands, remedy.Kubectl("delete %s", strings.Join(objects[cluster], " ")).InCluster(cluster).Advice())
+		commands = append(commands, remedy.DeleteClaims(cluster, objects[cluster], ""))
 	}
 	return remedy.Join(" and ", commands...)
 }

@@ -28,8 +28,8 @@ func TestEveryClaimOfAValidatorNeedsANodeOfTheNewChain(t *testing.T) {
 		advice string
 	}{
 		"another application's claim":         {"data-explorer-0", roster.Ordinals{0}, fault.OK, ""},
-		"the claim of a removed workload":     {"data-b-node-0", roster.Ordinals{0}, fault.Refused, "run kubectl delete pvc/data-b-node-0; then"},
-		"the claim of a removed replica":      {"data-a-node-1", roster.Ordinals{0}, fault.Refused, "run kubectl delete pvc/data-a-node-1; then"},
+		"the claim of a removed workload":     {"data-b-node-0", roster.Ordinals{0}, fault.Refused, "break-glass=discard && kubectl delete pvc/data-b-node-0; then"},
+		"the claim of a removed replica":      {"data-a-node-1", roster.Ordinals{0}, fault.Refused, "break-glass=discard && kubectl delete pvc/data-a-node-1; then"},
 		"a node that does not show the chain": {"data-explorer-0", nil, fault.Transient, "kubectl delete pvc/data-a-node-0 pod/a-node-0; then"},
 	} {
 		t.Run(name, func(t *testing.T) {

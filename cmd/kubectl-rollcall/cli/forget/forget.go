@@ -137,7 +137,7 @@ func (p *Plan) setNextStep(workloads *workload.NodeStates, count int32) {
 	}
 	for _, pod := range workloads.Pods() {
 		if height := workload.HaltHeight(workload.NodeContainer(pod)); height > 0 {
-			p.Next = remedy.New("the running pods still halt at height %d; restart them before that: %s", height, remedy.Roll())
+			p.Next = remedy.New("the running pods still halt at height %d; restart them before that: %s", height, remedy.RollOutdated())
 		}
 	}
 }

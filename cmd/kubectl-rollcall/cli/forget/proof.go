@@ -29,7 +29,7 @@ func proveReset(ctx context.Context, s *step.Session, workloads *workload.NodeSt
 	if errors.Is(err, live.ErrInsideOnly) {
 		return census.Reset{}, fault.New(fault.Refused, "cannot verify that the chain was reset").Wrap(err).
 			WithAdvice("for a new chain ID, run %s and apply the manifest with that ID; otherwise run: %s",
-				remedy.Kubectl("delete vnet %s", n.Name).InNamespace(n.Namespace), census.ClearStatusCommand(n))
+				remedy.DeleteNetwork(n.Namespace, n.Name), census.ClearStatusCommand(n))
 	}
 	if err != nil {
 		return census.Reset{}, err

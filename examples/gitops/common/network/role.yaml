@@ -49,6 +49,16 @@ rules:
       - start.rollcall-rejected
       - start.rollcall-working
   - apiGroups: [""]
+    resources: [configmaps]
+    verbs: [delete]
+    resourceNames:
+      - genesis.rollcall-rejected
+      - genesis.rollcall-working
+      - sentries.rollcall-rejected
+      - sentries.rollcall-working
+      - start.rollcall-rejected
+      - start.rollcall-working
+  - apiGroups: [""]
     resources: [pods]
     verbs: [delete]
     resourceNames:

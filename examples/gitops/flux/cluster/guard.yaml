@@ -1,4 +1,4 @@
-# Once for each cluster. Rollcall's chart has the CRDs, but not this admission policy.
+# Once for each cluster. Rollcall's chart has the CRDs, but not these admission policies.
 apiVersion: kustomize.toolkit.fluxcd.io/v1
 kind: Kustomization
 metadata:

@@ -31,3 +31,7 @@ spec:
       current: >-
         status.?updatedReplicas.orValue(0) == spec.replicas
         || metadata.?annotations[?'rollcall.dev/reported-revision'].orValue('') == status.updateRevision
+    # Flux's own check never passes for a paused Deployment. A Kustomization or a HelmRelease that waits for a node's Deployment needs this one.
+    - apiVersion: apps/v1
+      kind: Deployment
+      current: status.?availableReplicas.orValue(0) == spec.replicas

@@ -72,6 +72,12 @@ rules:
   verbs:
   - get
 - apiGroups:
+  - ""
+  resources:
+  - services
+  verbs:
+  - list
+- apiGroups:
   - apps
   resources:
   - deployments
@@ -832,6 +838,8 @@ spec:
             env:
             - name: ROLLCALL_OPERATION
               value: roll
+            - name: ROLLCALL_OUTDATED
+              value: "false"
             - name: ROLLCALL_NO_ROLLBACK
               value: "false"
             - name: ROLLCALL_LOCK_WAIT
@@ -4494,6 +4502,8 @@ metadata:
     workflows.argoproj.io/description: |
       Restarts each validator that does not run the current pod template yet. If all validators
       already run it, restarts all of them. If you name nodes, only those nodes are restarted.
+      With --outdated, restarts only the nodes whose pod template or ConfigMaps have changed, and
+      succeeds without a restart if there are none. Use that form in a deploy job.
       By default, each validator must sign again before the next one restarts, and a validator
       that does not sign with a new template is rolled back to its previous template.
       Followers, such as sentries and RPC nodes, restart last, and must execute new blocks.
@@ -4514,6 +4524,12 @@ spec:
     - description: Comma-separated names of the validators or followers to restart, or empty for all; pod names if they share a StatefulSet.
       name: names
       value: ""
+    - description: Restart only the nodes whose pod template or ConfigMaps have changed, and otherwise do nothing.
+      enum:
+      - "false"
+      - "true"
+      name: outdated
+      value: "false"
     - description: Maximum number of validators that restart together, or auto for as many as is safe; the first validator always restarts alone.
       name: atOnce
       value: "1"
@@ -4604,6 +4620,8 @@ spec:
       parameters:
       - default: ""
         name: names
+      - default: "false"
+        name: outdated
       - default: "1"
         name: atOnce
       - default: "false"
@@ -4674,6 +4692,8 @@ spec:
         value: roll
       - name: ROLLCALL_NAMES
         value: '{{"{{"}}inputs.parameters.names}}'
+      - name: ROLLCALL_OUTDATED
+        value: '{{"{{"}}inputs.parameters.outdated}}'
       - name: ROLLCALL_AT_ONCE
         value: '{{"{{"}}inputs.parameters.atOnce}}'
       - name: ROLLCALL_NO_ROLLBACK
@@ -4769,6 +4789,8 @@ spec:
           parameters:
           - name: names
             value: '{{"{{"}}workflow.parameters.names}}'
+          - name: outdated
+            value: '{{"{{"}}workflow.parameters.outdated}}'
           - name: atOnce
             value: '{{"{{"}}workflow.parameters.atOnce}}'
           - name: noRollback

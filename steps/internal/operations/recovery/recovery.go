@@ -85,7 +85,7 @@ func Verify(ctx context.Context, session *step.Session, image string) error {
 				WithAdvice("run: %s", remedy.Scale(len(session.DesiredValidators)))
 		case nodeState.IsOutdated || lacksImage(nodeState):
 			return fault.New(fault.Refused, "the chain has resumed, but %s lacks the pod template or the image", nodeStates.Layout.DisplayName(ordinal)).
-				WithAdvice("%s, then run: %s", remedy.FixTemplate.WithText("check the image in the pod template"), remedy.Roll())
+				WithAdvice("%s, then run: %s", remedy.FixTemplate.WithText("check the image in the pod template"), remedy.RollOutdated())
 		}
 	}
 	return nil

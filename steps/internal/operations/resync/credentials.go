@@ -26,7 +26,7 @@ func requireVariables(container corev1.Container, snapshotURL, validatorName str
 		if !nodepod.MightHaveEnvVar(container, name) {
 			return fault.New(fault.Config, "container %s of %s has no variable %s", container.Name, validatorName, name).
 				WithAdvice("add it to the pod template, with a secretKeyRef to Secret %s, then run: %s",
-					nodepod.SecretForEnvVar(name), remedy.Roll(validatorName).WithParameter(operation.ParamNoRollback, true))
+					nodepod.SecretForEnvVar(name), remedy.RollOutdated(validatorName).WithParameter(operation.ParamNoRollback, true))
 		}
 	}
 	return nil

@@ -28,7 +28,7 @@ func TestARequestKeepsTheReferenceToASecretURL(t *testing.T) {
 	require.Equal(t, "the URL in ROLLCALL_RPC_SNAPSHOT", Describe(r))
 
 	node := corev1.Container{Name: "node"}
-	require.ErrorContains(t, requireVariables(node, reference, "validator-2"), "roll validator-2 --no-rollback")
+	require.ErrorContains(t, requireVariables(node, reference, "validator-2"), "roll validator-2 --outdated --no-rollback")
 	require.NoError(t, requireVariables(node, "https://example.com/a.tar", "validator-2"))
 	node.Env = credentialEnvVars(reference)
 	require.NoError(t, requireVariables(node, reference, "validator-2"))

@@ -47,13 +47,15 @@ type jobReplacer struct {
 func sharedStatefulSetAdvice(observed *census.Census, validator census.Validator) remedy.Advice {
 	restore := remedy.New("%s, and keep the current priv_validator_state.json",
 		remedy.RestoreData.WithText("restore the chain data from a backup of its volume"))
-	switch layout := observed.NodeStates.Layout; {
+	layout := observed.NodeStates.Layout
+	discard := remedy.DeleteClaims(layout.Cluster(validator.Ordinal), []string{"pvc/CLAIM"}, layout.PodName(validator.Ordinal))
+	switch {
 	case roster.IsFollower(validator.Ordinal): // a non-validator node, such as a sentry
 		return remedy.New("a follower has no signing state, so let it sync on an empty volume: %s",
-			remedy.Kubectl("delete pvc/CLAIM pod/%s", layout.PodName(validator.Ordinal)).InCluster(layout.Cluster(validator.Ordinal)))
+			discard)
 	case validator.SharesSigner:
 		return remedy.New("the signer has the signing state, so let the node sync on an empty volume while another node signs: %s",
-			remedy.Kubectl("delete pvc/CLAIM pod/%s", layout.PodName(validator.Ordinal)))
+			discard)
 	case observed.IsHalted(): // replacing a validator needs a running chain
 		return restore
 	default:

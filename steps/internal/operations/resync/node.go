@@ -60,7 +60,7 @@ func (rs *resyncer) checkWrapperCanResync(
 		name := rs.session.Layout.Name(validator.Ordinal)
 		if !nodepod.UsesWrapper(workload.NodeContainer(validator.Pod)) {
 			return fault.New(fault.Refused, "the pod of %s does not run rollcall-node yet", name).
-				WithAdvice("deploy the pod template that has it: %s", remedy.Roll(name).WithParameter(operation.ParamNoRollback, true))
+				WithAdvice("deploy the pod template that has it: %s", remedy.RollOutdated(name).WithParameter(operation.ParamNoRollback, true))
 		}
 		if err := nodepod.CheckWrapper(name, log.Prepared); err != nil {
 			return err

@@ -130,7 +130,7 @@ func (rs *resyncer) planRestart(ctx context.Context, observed *census.Census, va
 	if rs.RolloutPlanner(observed.NodeStates).MissedUpgradeAndTemplateIsStaged(validator.Ordinal) {
 		return nil, fault.New(fault.Refused, "%s has a pending pod template, which the resync would deploy", rs.session.Layout.Workload(validator.Ordinal)).
 			WithAdvice("%s, or deploy it first: %s", remedy.FixTemplate.WithText("revert the template"),
-				remedy.Roll(rs.session.Layout.Name(validator.Ordinal)).WithParameter(operation.ParamNoRollback, true))
+				remedy.RollOutdated(rs.session.Layout.Name(validator.Ordinal)).WithParameter(operation.ParamNoRollback, true))
 	}
 	planned := gate.NewTransition(v1alpha1.TransitionResync, observed.Height, current)
 	planned.ToRevision, planned.NoRollback = current.TemplateRevision, true

@@ -77,8 +77,8 @@ func checkIrreversibleRetry(session *step.Session, observed *census.Census, roll
 		if failedIrreversibly && planner.BaseRevision(o) != observed.NodeStates.ByOrdinal[o].TemplateRevision {
 			return fault.New(fault.Refused, "a validator did not sign with the pod template, which was requested with --no-rollback").
 				WithAdvice("%s, then run: %s; to try the same template again without a rollback, run: %s",
-					remedy.FixTemplate.WithText("fix the pod template"), remedy.Roll(session.Common.Names...),
-					remedy.Roll(session.Common.Names...).WithParameter(operation.ParamNoRollback, true))
+					remedy.FixTemplate.WithText("fix the pod template"), remedy.RollOutdated(session.Common.Names...),
+					remedy.RollOutdated(session.Common.Names...).WithParameter(operation.ParamNoRollback, true))
 		}
 	}
 	return nil

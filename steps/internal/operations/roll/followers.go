@@ -45,7 +45,7 @@ func excludeUnfitFollowers(
 	if len(unfit) == len(remaining) {
 		return rolling, nil
 	}
-	rolling.Ordinals = rolling.Ordinals.Without(unfit)
+	rolling.Ordinals, rolling.OmitsFollowers = rolling.Ordinals.Without(unfit), rolling.OmitsFollowers || rolling.OnlyOutdated && len(unfit) > 0
 	if rolling.DeploysTemplate {
 		rolling.TemplatesHash = observed.NodeStates.TemplatesHash(rolling.Ordinals)
 	}

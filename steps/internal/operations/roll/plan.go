@@ -29,8 +29,9 @@ import (
 
 // Request has the parameters of a roll, besides the validators' names.
 type Request struct {
-	AtOnce     operation.RestartLimit // how many validators may restart together
-	NoRollback bool                   // a pod that fails with the new template keeps that template
+	AtOnce       operation.RestartLimit // how many validators may restart together
+	NoRollback   bool                   // a pod that fails with the new template keeps that template
+	OnlyOutdated bool                   // only the nodes whose pod template or ConfigMaps have changed are restarted
 }
 
 // Plan plans the restart of validators.
@@ -38,6 +39,7 @@ func Plan(ctx context.Context, session *step.Session, opts planning.Options, req
 	if err := startBlockedPods(ctx, session); err != nil {
 		return step.Result{}, err
 	}
+	hadTransitions := len(network.NodesInTransition(session.Network)) > 0
 	rollbackErr, err := planning.FinishPending(ctx, session, opts)
 	if err != nil {
 		return step.Result{}, err
@@ -60,17 +62,17 @@ func Plan(ctx context.Context, session *step.Session, opts planning.Options, req
 	if err != nil {
 		return step.Result{}, err
 	}
-	rolling := chooseRestarts(session, snapshot, request, recordedPlan)
-	if session.Common.Resume && len(haltChange.PodsToRestart) > 0 { // the halt height in spec.upgrades needs these restarts
-		rolling = plan.NewRollingRestart(session.Network, snapshot, session.DesiredValidators, podsForHaltHeightChange(ctx, session, snapshot, haltChange), nil)
-		rolling.RunUID = session.Common.RunUID
+	rolling, err := chooseRestarts(ctx, session, snapshot, request, recordedPlan, haltChange)
+	if err != nil {
+		return step.Result{}, err
 	}
+	rolling.IsIdle = rolling.IsIdle && !hadTransitions
 	rolling.AllowPause = session.MayPauseChain()
 	rolling, exclusionWarnings := excludeUnfitFollowers(ctx, session, gate.New(session, opts.Timeouts), snapshot, rolling, haltChange)
 	if (continuesEarlierRoll || rollbackErr != nil) && repeatsFailure(session, snapshot, rolling) {
 		return step.Result{}, cmp.Or[error](rollbackErr,
 			fault.New(fault.TimedOut, "a validator did not sign with the pod template, so the roll is not continued").
-				WithAdvice("%s, then run: %s", remedy.FixTemplate.WithText("fix the pod template"), remedy.Roll()))
+				WithAdvice("%s, then run: %s", remedy.FixTemplate.WithText("fix the pod template"), remedy.RollOutdated()))
 	}
 	if err := cmp.Or(checkEarlierAttempt(session, snapshot, recordedPlan.RollingRestart),
 		checkTemplateUnchangedSinceStart(ctx, session, snapshot, rolling, recordedPlan.RollingRestart)); err != nil {
@@ -186,11 +188,13 @@ func checkTemplateUnchangedSinceStart(
 
 func templateChangedError() error {
 	return fault.New(fault.Refused, "the pod template was changed after this run was planned, so no further validator is restarted").
-		WithAdvice("to deploy the changed template, run: %s", remedy.Roll())
+		WithAdvice("to deploy the changed template, run: %s", remedy.RollOutdated())
 }
 
 // chooseRestarts decides which validators this run restarts.
-func chooseRestarts(session *step.Session, snapshot *census.Census, request Request, recordedPlan plan.Plan) (rolling plan.RollingRestart) {
+func chooseRestarts(
+	ctx context.Context, session *step.Session, snapshot *census.Census, request Request, recordedPlan plan.Plan, haltChange plan.HaltHeightChange,
+) (rolling plan.RollingRestart, err error) {
 	names, earlier := session.Common.Names, recordedPlan.RollingRestart
 	reportsOnly := session.Network.Spec.Drift.Policy == v1alpha1.DriftReport && !session.Network.Spec.Drift.Rolls()
 	nothingRecorded := earlier == nil && recordedPlan.Request == nil
@@ -198,6 +202,8 @@ func chooseRestarts(session *step.Session, snapshot *census.Census, request Requ
 		return earlier != nil && earlier.DeploysTemplate && earlier.TemplatesHash != snapshot.NodeStates.TemplatesHash(earlier.Ordinals)
 	}
 	switch resume := session.Common.Resume; {
+	case resume && len(haltChange.PodsToRestart) > 0: // the halt height in spec.upgrades needs these restarts
+		rolling = plan.NewRollingRestart(session.Network, snapshot, session.DesiredValidators, podsForHaltHeightChange(ctx, session, snapshot, haltChange), nil)
 	case resume && (reportsOnly || nothingRecorded):
 	// Start no restart. The run only finishes the restarts that an earlier run has begun.
 	case resume && templateChanged():
@@ -209,16 +215,33 @@ func chooseRestarts(session *step.Session, snapshot *census.Census, request Requ
 		}
 	default:
 		if resume {
-			names, request.NoRollback = recordedPlan.Request.Names, recordedPlan.Request.NoRollback
+			names, request.NoRollback, request.OnlyOutdated = recordedPlan.Request.Names, recordedPlan.Request.NoRollback, recordedPlan.Request.OnlyOutdated
 		}
-		var named roster.Ordinals
-		for _, name := range names {
-			o, _ := session.Layout.Ordinal(name) // Session.SelectValidators has checked the name
-			named = named.Union(roster.Ordinals{o})
-		}
-		rolling = plan.NewRollingRestart(session.Network, snapshot, session.DesiredValidators, named, earlier)
-		rolling.NoRollback = request.NoRollback
+		rolling, err = newRoll(ctx, session, snapshot, request, names, earlier)
 	}
 	rolling.RunUID = session.Common.RunUID
-	return rolling
+	return rolling, err
+}
+
+// newRoll selects the nodes of a request. unfinished is the record of an interrupted roll, and may be nil.
+func newRoll(
+	ctx context.Context, session *step.Session, snapshot *census.Census, request Request, names []string, unfinished *plan.RollingRestart,
+) (rolling plan.RollingRestart, _ error) {
+	var named roster.Ordinals
+	for _, name := range names {
+		o, _ := session.Layout.Ordinal(name) // Session.SelectValidators has checked the name
+		named = named.Union(roster.Ordinals{o})
+	}
+	if request.OnlyOutdated {
+		stale, err := session.RestartChecker(snapshot.NodeStates).NodesWithStaleSettings(ctx)
+		if err != nil {
+			return rolling, err
+		}
+		rolling = plan.NewOutdatedRestart(session.Network, snapshot, session.DesiredValidators, named, stale)
+		rolling.IsIdle = len(rolling.Ordinals) == 0
+	} else {
+		rolling = plan.NewRollingRestart(session.Network, snapshot, session.DesiredValidators, named, unfinished)
+	}
+	rolling.NoRollback = request.NoRollback
+	return rolling, nil
 }

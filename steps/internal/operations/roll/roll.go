@@ -41,6 +41,9 @@ type Limits struct {
 
 // Run restarts the validators of a plan.
 func Run(ctx context.Context, session *step.Session, runner *restart.Runner, rolling plan.RollingRestart, limits Limits) (step.Result, error) {
+	if rolling.IsIdle {
+		return step.Result{Message: "no node is outdated", Outputs: map[string]string{"restarted": "0"}}, nil
+	}
 	r := roller{
 		session: session, limits: limits, runner: runner, RollingRestart: rolling, pacer: newPacer(ctx, session, limits.AtOnce),
 		restartCount: map[int]int{}, redialCount: map[int]int{}, haltHeightConfirmed: map[types.UID]bool{},
@@ -130,6 +133,10 @@ func (r *roller) run(ctx context.Context) (step.Result, error) {
 	}
 	if err := r.runner.KeepRevisionsOnEviction(ctx); err != nil {
 		return r.result(), err
+	}
+	if r.OmitsFollowers && isUserRollOfAllNodes(r.session) {
+		return r.result(), fault.New(fault.TimedOut, "the other nodes have the change, but the plan has left out a follower").
+			WithAdvice("follow the plan's warning, or try that follower alone: %s", remedy.RollOutdated())
 	}
 	return r.result(), requireNoOutdatedPod(r.session, r.runner.LastCensus)
 }
@@ -393,7 +400,7 @@ func (r *roller) planTransitions(
 				snapshot.DisplayName(validator.Ordinal), maxRestarts, snapshot.NodeStates.ByOrdinal[validator.Ordinal].DescribeOtherWriter()).
 				WithAdvice(
 					"set this in its manifest: updateStrategy: {type: RollingUpdate, rollingUpdate: {partition: 1000}}; if a GitOps tool self-heals, %s; then run: %s",
-					hazard.SelfHealAdvice, remedy.Roll())
+					hazard.SelfHealAdvice, remedy.RollOutdated())
 		}
 		getsTemplate := r.DeploysTemplate && r.Ordinals.Union(r.newlyOutdated).Has(validator.Ordinal)
 		record, err := gate.PlanRestart(ctx, r.session, snapshot, validator, gate.RestartOptions{UseCurrentTemplate: getsTemplate, NoRollback: r.NoRollback})

@@ -56,5 +56,5 @@ func (r *roller) describeTemplateChange(ctx context.Context) error {
 	}
 	return fault.New(fault.Refused, "the pod template was changed during the roll by %s, so no further validator is restarted",
 		cmp.Or(fieldmanager.LastManager(fields, "spec", "template"), "an unknown field manager")).
-		WithAdvice("to deploy the changed template, run: %s", remedy.Roll())
+		WithAdvice("to deploy the changed template, run: %s", remedy.RollOutdated())
 }

@@ -158,5 +158,5 @@ func (vote *proposalVote) checkHandler(ctx context.Context, observed *Observatio
 		Because("%s", found.evidence).
 		WithAdvice("propose a handler that only the new binary has, or deploy an image without a new handler with %s; "+
 			"if the running binary lacks this handler, put {name: %q, image: %q} into spec.upgrades with %s, and %s",
-			remedy.Roll(), target.Propose, target.Image, edit.Network(vote.session.Network), remedy.RunCommandAgain)
+			remedy.RollOutdated(), target.Propose, target.Image, edit.Network(vote.session.Network), remedy.RunCommandAgain)
 }

@@ -114,7 +114,7 @@ func observeNodes(ctx context.Context, session *step.Session) (*Observation, err
 	upgrader, ok := haltheight.PlanSource(session)
 	if !ok {
 		return nil, fault.New(fault.Config, "adapter %s does not report upgrade plans", session.Network.Spec.Chain.Adapter).
-			WithAdvice("if both versions can run side by side, change the pod template, then run: %s", remedy.Roll())
+			WithAdvice("if both versions can run side by side, change the pod template, then run: %s", remedy.RollOutdated())
 	}
 	states, err := session.Workload.List(ctx)
 	if err != nil {

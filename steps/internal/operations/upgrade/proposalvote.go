@@ -165,7 +165,7 @@ func needsVote(ctx context.Context, session *step.Session, observed *Observation
 	}
 	if err == nil && height > 0 {
 		err = fault.New(fault.Config, "upgrade %q already took place at height %d, and a name can be used only once", target.Propose, height).
-			WithAdvice("propose the name of the new binary's upgrade handler; an image without a new handler needs only: %s", remedy.Roll())
+			WithAdvice("propose the name of the new binary's upgrade handler; an image without a new handler needs only: %s", remedy.RollOutdated())
 	}
 	return err == nil, err
 }

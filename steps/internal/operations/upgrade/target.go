@@ -73,8 +73,8 @@ func adviseSignalling(ctx context.Context, session *step.Session, observed *Obse
 		return cause
 	}
 	signal, err := reporter.SignalledUpgrade(ctx, observed.HeadEndpoint)
-	advice := remedy.New("put the new image into the pod template, and deploy it before that height: %s", remedy.Roll())
-	if session.Layout.HasDeployments() {
+	advice := remedy.New("put the new image into the pod template, and deploy it before that height: %s", remedy.RollOutdated())
+	if session.Layout.HasDeployments() && !session.Network.PausesRollouts() {
 		advice = remedy.New("%s; an edit restarts a Deployment immediately, so edit one at a time, and after each run: %s",
 			advice, remedy.Verify())
 	}

@@ -28,6 +28,7 @@ func newUp(f *flags) *cobra.Command {
 		kubernetes string
 		nodes      string
 		zones      string
+		gates      string
 		member     bool
 		foreground bool
 		ci         bool
@@ -53,7 +54,7 @@ behind but what was there before.`,
 				return err
 			}
 			c, err := f.cluster(func(o *cluster.Options) {
-				o.Nodes, o.Zones, o.Member = nodeCount, zoneCount, member
+				o.Nodes, o.Zones, o.Member, o.FeatureGates = nodeCount, zoneCount, member, gates
 				o.Kubernetes, o.Port, o.CgroupVersion, o.ProxyMode, o.LogLines = kubernetes, port, version, proxyMode, fewLines
 				if ci {
 					o.LogLines = manyLines
@@ -85,6 +86,7 @@ behind but what was there before.`,
 	p.StringVar(&nodes, "nodes", os.Getenv("NODES"), "number of nodes that run pods; with more than one, the control plane has a further node (default 1; variable NODES)")
 	p.StringVar(&zones, "zones", os.Getenv("ZONES"), "number of zones over which the nodes are distributed (default one for each node; variable ZONES)")
 	p.BoolVar(&member, "member", false, "route pods and Services between the clusters that are named GROUP-a to GROUP-h")
+	p.StringVar(&gates, "feature-gates", "", "feature gates of the API server, such as A=true,B=false")
 	p.IntVar(&port, "port", 0, "port of the API server on 127.0.0.1 (default any free one)")
 	p.StringVar(&cgroup, "cgroup", "auto", "version of control groups: auto, v1 or v2")
 	p.StringVar(&proxyMode, "proxy-mode", "", "mode of kube-proxy: nftables or iptables (default the first that the release is ready for)")

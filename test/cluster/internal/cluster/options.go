@@ -57,6 +57,8 @@ type Options struct {
 	Nodes int
 	// Zones is the number of zones of these nodes; 0 means one for each node.
 	Zones int
+	// FeatureGates are those of the API server.
+	FeatureGates string
 	// Member connects a new cluster to those whose names differ only in the last letter.
 	Member bool
 	// LogLines is how many lines of each component's log a failed Up quotes.

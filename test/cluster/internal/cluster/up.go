@@ -172,6 +172,7 @@ func (c *Cluster) prepare(ctx context.Context, r release.Release) (state.Spec, *
 		spec.Port = old.Port
 	}
 	spec.Workers, spec.Zones = c.opts.topology()
+	spec.FeatureGates = c.opts.FeatureGates
 	if err == nil {
 		spec.Workers, spec.Zones, spec.Member = old.Workers, old.Zones, old.Member
 	}

@@ -95,6 +95,9 @@ func apiServerFlags(d state.Dir, s state.Spec) []string {
 		// watch without a resource version fails, such as those of Argo's controller.
 		flags = append(flags, "--feature-gates=WatchList=false")
 	}
+	if s.FeatureGates != "" {
+		flags = append(flags, "--feature-gates="+s.FeatureGates)
+	}
 	return flags
 }
 

@@ -52,6 +52,8 @@ type Spec struct {
 	Workers int `json:"workers,omitempty"`
 	// Zones is the number of zones over which the workers are distributed.
 	Zones int `json:"zones,omitempty"`
+	// FeatureGates are those of the API server.
+	FeatureGates string `json:"featureGates,omitempty"`
 	// Member is the number of the cluster in a group of connected clusters, from 1; otherwise 0.
 	Member int `json:"member,omitempty"`
 	// Images by role (pause, coredns): the reference in the cluster.
