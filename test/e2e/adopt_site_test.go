@@ -162,9 +162,10 @@ func (s *adoptSite) createSecret(t *testing.T, name string, files map[string][]b
 	require.NoError(t, err)
 }
 
-func (s *adoptSite) helm(t *testing.T, version string, args ...string) {
+func (s *adoptSite) helm(t *testing.T, version string, args ...string) string {
 	t.Helper()
-	execute(t, "", strings.TrimSpace(execute(t, "", "../tool.sh", version)), append([]string{"-n", s.namespace}, args...)...)
+	helm := strings.TrimSpace(execute(t, "", "../tool.sh", version))
+	return execute(t, "", "sh", append([]string{"-c", `exec "$@" 2>&1`, "sh", helm, "-n", s.namespace}, args...)...) // with the warnings
 }
 
 // deploy installs or upgrades a release of the site's chart.

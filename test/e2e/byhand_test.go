@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
-	"github.com/rollcall-dev/rollcall/internal/kube/admission"
+	"github.com/rollcall-dev/rollcall/internal/kube"
 )
 
 // forceScale runs kubectl scale. If the guard denies that, it overrides the guard, and then removes the annotation, so that
@@ -19,7 +19,7 @@ import (
 func forceScale(t *testing.T, namespace, workload string, replicas int) {
 	t.Helper()
 	_, err := tryExecute(t, "", "kubectl", "-n", namespace, "scale", workload, fmt.Sprint("--replicas=", replicas))
-	if err == nil || !strings.Contains(err.Error(), admission.GuardName) {
+	if err == nil || !strings.Contains(err.Error(), kube.GuardName) {
 		require.NoError(t, err)
 		return
 	}

@@ -105,12 +105,42 @@ func (s deployedSite) archive(t *testing.T, release string) []byte {
 	return recoveryCompress(t, []byte(execute(t, "", "cluster", clusterArgs("exec", "--", "tar", "-C", s.hostPath(t, release+"-data"), "-c", "data")...)))
 }
 
+func stageDeployments(t *testing.T, site *adoptSite) {
+	s := deployedSite{site}
+	s.start(t)
+	names, pods := []string{"alice", "bob", "carol", "dave"}, s.podUIDs(t)
+	upgrade := func(value string) {
+		for _, name := range names {
+			version := map[bool]string{true: adoptHelm3, false: adoptHelm4}[name == "alice"]
+			require.Contains(t, s.helm(t, version, "upgrade", name, s.chart, "--reuse-values", "--wait", "--timeout=1m", "--set", value), "roll --outdated")
+		}
+	}
+	s.operate(t, 0, "roll", "--outdated")
+
+	s.kubectl(t, "set", "image", "deployment", "alice-validator", "node=local.test/mistyped")
+	s.kubectl(t, "set", "image", "deployment", "alice-validator", "node="+chainImage)
+	upgrade("gasPrices=invalid")
+	s.awaitNewBlocks(t, 3)
+	require.Equal(t, pods, s.podUIDs(t), "pods after the edits")
+	require.Contains(t, s.run(t, fault.TimedOut, "roll", "--outdated", "--trouble-after=10s", "--without-argo"), "was rolled back")
+	s.awaitNodes(t, 4)
+
+	upgrade("gasPrices=0.0stake")
+	s.operate(t, 4, "roll", "--outdated")
+	for _, pod := range s.listPods(t, validatorSelector) {
+		require.Contains(t, pod.Spec.Containers[0].Args, "--minimum-gas-prices=0.0stake", pod.Name)
+	}
+	s.operate(t, 0, "roll", "--outdated")
+	upgrade("gasPrices=0stake") // the Deployments are paused again
+}
+
 func rollAndResyncDeployments(t *testing.T, site *adoptSite) {
 	s := deployedSite{site}
 	s.start(t)
 
 	pods := s.podUIDs(t)
-	s.kubectl(t, "patch", "deployment/dave-validator", "-p", `{"spec":{"strategy":{"type":"RollingUpdate"}}}`)
+	s.kubectl(t, "patch", "deployment/dave-validator", "-p", `{"metadata":{"annotations":{"rollcall.dev/break-glass":"test"}},"spec":{"strategy":{"type":"RollingUpdate"}}}`)
+	s.kubectl(t, "annotate", "deployment/dave-validator", "rollcall.dev/break-glass-")
 	const fix = `{"spec":{"strategy":{"type":"Recreate","rollingUpdate":null}}}`
 	require.Contains(t, s.run(t, fault.Refused, "roll", "--without-argo"), fix)
 	s.kubectl(t, "patch", "deployment/dave-validator", "-p", fix)

@@ -16,10 +16,12 @@ import (
 	"github.com/stretchr/testify/require"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
 
 var (
@@ -45,6 +47,7 @@ func operateByCommits(t *testing.T, s *gitOpsSite) {
 		{"upgrade", s.upgrade},
 		{"silent-change", s.silentChange},
 		{"changed-configmap", s.changedConfigMap},
+		{"renamed-configmap", s.renamedConfigMap},
 		{"upgrade-with-a-crashing-validator", s.upgradeWithACrash},
 	} {
 		passed := t.Run(c.name, func(t *testing.T) {
@@ -232,7 +235,26 @@ func (s *gitOpsSite) changedConfigMap(t *testing.T) {
 		m, err := s.kube.CoreV1().ConfigMaps(s.namespace).Get(t.Context(), "start", metav1.GetOptions{})
 		return err == nil && strings.Contains(m.Data["start.sh"], "20ms")
 	})
-	require.Regexp(t, `ConfigMap start, and may run older settings;?\s+run: kubectl rollcall roll validator-0 .* rpc-0`, s.plugin(t, "status"))
+	require.Regexp(t, `ConfigMap start, and may run older settings, so a drain waits\s+run: kubectl rollcall roll --outdated`, s.plugin(t, "status"))
+}
+
+// A name with a hash changes like this. The guard denies the pruning until the roll has ended, and the tool retries.
+func (s *gitOpsSite) renamedConfigMap(t *testing.T) {
+	s.edit(t, "charts/sentries/templates/start.yaml", `name: start`, "name: start-2")
+	s.edit(t, "charts/sentries/Chart.yaml", `(?m)^version: .*`, "version: 0.3.0")
+	for _, file := range []string{"charts/sentries/templates/nodes.yaml", rpcFile} {
+		s.edit(t, file, `configMap: \{name: start\}`, "configMap: {name: start-2}")
+	}
+	s.commit(t, "another name for the start script")
+	s.until(t, "the pruning", func() bool {
+		_, err := s.kube.CoreV1().ConfigMaps(s.namespace).Get(t.Context(), "start", metav1.GetOptions{})
+		return apierrors.IsNotFound(err)
+	})
+	for _, pod := range s.listPods(t, tutorialPods) {
+		require.Contains(t, workload.NodeConfigMaps(&pod), "start-2", "%s has lost its start script", pod.Name)
+	}
+	s.awaitResult(t, commitHealthy)
+	s.requireStarts(t, examplePods...)
 }
 
 // The crashing validator keeps its StatefulSet pinned, so a lost pod gets whatever template the tool applies.

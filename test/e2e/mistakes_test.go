@@ -114,6 +114,7 @@ func failLate(t *testing.T, s *scriptedSite, values ...string) string {
 func pruneConfigMap(t *testing.T, s *scriptedSite) string {
 	t.Helper()
 	name := regexp.MustCompile(`tuning-\w+`).FindString(s.kubectl(t, "get", "pod", validator(0), "-o", "jsonpath={.spec}"))
+	s.kubectl(t, "annotate", "configmap", name, "rollcall.dev/break-glass=mistake")
 	s.release.values = append(s.release.values, "tuning.GAS_LIMIT=200000000")
 	s.helmUpgrade(t)
 	require.Empty(t, s.kubectl(t, "get", "configmap", name, "--ignore-not-found"))

@@ -57,6 +57,7 @@ func deletedClaimKeepsItsPod(t *testing.T, s *scriptedSite) {
 	const ordinal = 1
 	claim, pods := "data-"+validator(ordinal), s.podUIDs(t)
 	volume := s.hostPath(t, claim)
+	s.kubectl(t, "annotate", "pvc", claim, "rollcall.dev/break-glass=mistake")
 	s.kubectl(t, "delete", "pvc", claim, "--wait=false")
 	s.requireRefused(t, []string{"roll"}, claim, "is being deleted")
 	s.assertCheck(t, diag.ClaimDeletion, diag.Failed, claim)

@@ -85,6 +85,12 @@ func continuePreviousRelease(t *testing.T, n *network) {
 	install(thisRelease) // the API server rejects a changed claim template
 	n.rollcall(t, "rbac", "--apply")
 	require.NotEmpty(t, n.resource(t).Status.Workloads, "the workloads that the guard protects")
+	n.kubectl(t, "annotate", "vnet", "--all", v1alpha1.DisposableAnnotation+"-")
+	for _, object := range []string{"statefulset/validator", "pvc/data-validator-4", "secret/validator-4-keys", "configmap/chain-genesis", "service/validator", "vnet/" + n.resource(t).Name} {
+		output, err := tryExecute(t, "", "kubectl", "-n", n.namespace, "delete", object, "--dry-run=server")
+		require.Contains(t, fmt.Sprint(output, err), "guard.rollcall.dev", "the deletion of %s", object)
+	}
+	n.kubectl(t, "annotate", "vnet", "--all", v1alpha1.DisposableAnnotation+"=true")
 	n.rollcall(t, "restore", backup, "--dry-run")
 	n.rollcall(t, "roll")
 	n.reconcile(t)

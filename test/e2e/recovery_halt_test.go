@@ -14,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
 
@@ -104,9 +105,12 @@ func recreatedStatefulSet(t *testing.T, n *network) {
 	set := n.statefulSet(t)
 	n.kubectl(t, "delete", "statefulset/validator", "--cascade=foreground")
 	set.Spec.Replicas = nil
-	_, err := n.kube.AppsV1().StatefulSets(n.namespace).Create(t.Context(),
-		&appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Name: set.Name, Labels: set.Labels}, Spec: set.Spec}, metav1.CreateOptions{})
-	require.NoError(t, err)
+	n.reconcileUntil(t, "the guard to learn that the pods are gone", func() bool {
+		_, err := n.kube.AppsV1().StatefulSets(n.namespace).Create(t.Context(),
+			&appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Name: set.Name, Labels: set.Labels}, Spec: set.Spec}, metav1.CreateOptions{})
+		require.True(t, err == nil || kube.IsGuardDenial(err), "%v", err)
+		return err == nil
+	})
 	n.pod(t, 0)
 	recoveryOutput(t, n, "TooLittlePower", "doctor")
 

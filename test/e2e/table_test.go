@@ -224,6 +224,7 @@ func layoutScenarios() []scenario.Group {
 		on(cachedDNS, plainWithPowers("three", "100", "100", "100"), row("roll-three-validators", extended, "layouts roll", pausedRollWithoutPeers)),
 		on(cachedDNS, plainWithPowers("unequal", "40", "25", "20", "15"), row("roll-unequal-stakes", gate, "layouts roll", pausedRollWithCrash)),
 
+		on(oneNode, chart("deployment"), row("deployments-staged", gate, "layouts roll helm", stageDeployments)),
 		on(oneNode, chart("deployment"), row("deployments-roll-and-resync", extended, "layouts roll resync", rollAndResyncDeployments)),
 		on(oneNode, chart("deployment"), row("deployments-upgrade-and-recover", extended, "layouts upgrade", upgradeAndRecoverDeployments)),
 		on(oneNode, sentries("sentries"), row("behind-sentries", extended, "layouts sentries", operateBehindSentries)),
@@ -262,6 +263,8 @@ func documentationScenarios() []scenario.Group {
 			row("runbook-transcripts", extended, "docs transcripts", runbookTranscripts).Final()),
 		on(oneNode, page("devnet.md", "my-devnet"), row("devnet-tutorial", gate, "docs transcripts devnet", devnetTutorial)).Alone(),
 		on(oneNode, page("first-validator.md", "my-release"), row("first-validator-tutorial", gate, "docs transcripts adopt", firstValidatorTutorial)),
+		on(oneNode, page("helm-and-sentries.md", "helm-three"), row("helm3-release", gate, "docs adopt helm", maintainRelease("helm3")).Final()),
+		on(oneNode, page("helm-and-sentries.md", "helm-four"), row("helm4-release", gate, "docs adopt helm", maintainRelease("helm4")).Final()),
 		on(oneNode, devnet(options{name: "guides", jailAfter: 540}),
 			row("guide-transcripts", extended, "docs transcripts", guideTranscripts).Final()).Alone(),
 		on(oneNode, devnet(options{name: "key-guides", jailAfter: 540, rotatesKeys: true}),

@@ -43,7 +43,7 @@ func helmTutorial(t *testing.T, u *tutorial) {
 	u.run(t, "adopt --yes", fault.OK)
 	u.run(t, "kubectl wait", fault.OK)
 	u.run(t, "status", fault.OK)
-	u.run(t, "pruning=none", fault.OK)
+	require.Contains(t, u.run(t, "pruning=none", fault.OK), "roll --outdated")
 	require.Equal(t, installed, u.uids(t), "neither adopt nor Helm restarts a pod")
 
 	require.Contains(t, u.run(t, "rollcall roll", fault.TimedOut), "unknown pruning strategy none")
@@ -52,6 +52,9 @@ func helmTutorial(t *testing.T, u *tutorial) {
 	u.run(t, "pruning=nothing", fault.OK)
 	u.run(t, "rollcall roll", fault.OK)
 	u.requireNodes(t, "v1", "nothing")
+	deployed := u.uids(t)
+	u.run(t, "kubectl rollcall verify", fault.OK)
+	require.Equal(t, deployed, u.uids(t), "a repeated deploy restarts no pod")
 
 	planned := regexp.MustCompile(`height (\d+)`).FindStringSubmatch(u.run(t, "vote.sh", fault.OK))
 	require.NotNil(t, planned)
