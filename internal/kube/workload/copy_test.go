@@ -39,7 +39,7 @@ func TestACopyHasItsOwnKeysAndLabels(t *testing.T) {
 	c, err := workload.Copied(from, "node-4", "node-4", "node-0-keys", "node-4-keys")
 	require.NoError(t, err)
 	require.Equal(t, "node-4", c.Name)
-	require.Equal(t, map[string]string{workload.ValidatorLabel: "node-4"}, c.Labels, "no label by which a tool would delete it")
+	require.Equal(t, map[string]string{workload.ValidatorLabel: "node-4", v1alpha1.GuardedLabel: "true"}, c.Labels, "no label by which a tool would delete it")
 	require.EqualValues(t, 1, *c.Spec.Replicas)
 	require.Equal(t, map[string]string{"app": "node-0", workload.ValidatorLabel: "node-4"}, c.Spec.Selector.MatchLabels)
 	require.Equal(t, c.Spec.Selector.MatchLabels, c.Spec.Template.Labels)
