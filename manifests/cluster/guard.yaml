@@ -73,7 +73,8 @@ spec:
     - name: isPaused
       expression: >-
         object.spec.?paused.orValue(false) || object.spec.?updateStrategy.?type.orValue('') == 'OnDelete'
-        || object.spec.?updateStrategy.?type.orValue('') == 'RollingUpdate' && object.spec.updateStrategy.?rollingUpdate.?partition.orValue(0) >= variables.replicas[1]
+        || object.spec.?updateStrategy.?type.orValue('') == 'RollingUpdate'
+        && object.spec.updateStrategy.?rollingUpdate.?partition.orValue(0) >= variables.replicas[1]
     # Under the policy adopt, kubectl scale requests another count.
     - name: requestsCount
       expression: >-
@@ -109,7 +110,8 @@ spec:
       messageExpression: >-
         'deleting this workload would stop ' + variables.node + '; ' + variables.removal
         + 'to recreate the workload and keep its pods, add --cascade=orphan, and give the new one '
-        + (variables.kind == 'deployment' ? 'paused: true' : 'replicas: ' + string(variables.replicas[0]) + ' and updateStrategy: {rollingUpdate: {partition: 1000}}')
+        + (variables.kind == 'deployment' ? 'paused: true' : 'replicas: ' + string(variables.replicas[0])
+        + ' and updateStrategy: {rollingUpdate: {partition: 1000}}')
         + '; to end the network, first run: kubectl -n ' + request.namespace + ' annotate vnet ' + params.metadata.name + ' rollcall.dev/teardown=true; '
         + variables.override + '}\', then delete it again'
     - expression: >-
@@ -119,7 +121,8 @@ spec:
       reason: Forbidden
       messageExpression: >-
         'lowering the replicas from ' + string(variables.replicas[0]) + ' to ' + string(variables.replicas[1]) + ' would stop ' + variables.node
-        + '; put replicas: ' + string(variables.replicas[0]) + ' into the chart or the manifest, and replace a helm rollback with an upgrade to the earlier values; '
+        + '; put replicas: ' + string(variables.replicas[0])
+        + ' into the chart or the manifest, and replace a helm rollback with an upgrade to the earlier values; '
         + variables.removal + variables.override + ',"spec":{"replicas":' + string(variables.replicas[1]) + '}}\''
     - expression: "!variables.runsNeededPods || variables.starts[1] == variables.starts[0]"
       reason: Forbidden
@@ -219,8 +222,8 @@ spec:
         || variables.strategies[1] == variables.strategies[0]
       reason: Forbidden
       messageExpression: >-
-        'the update strategy ' + variables.strategies[1] + ' could stop all pods together; put updateStrategy: {type: RollingUpdate, rollingUpdate: {partition: 1000}}'
-        + ' into the chart or the manifest, and ' + variables.deploy
+        'the update strategy ' + variables.strategies[1] + ' could stop all pods together;'
+        + ' put updateStrategy: {type: RollingUpdate, rollingUpdate: {partition: 1000}} into the chart or the manifest, and ' + variables.deploy
     - expression: >-
         variables.kind != 'statefulset' || !variables.keepsPause || variables.strategies[1] == 'OnDelete'
         || variables.strategies[1] == 'RollingUpdate' && variables.partitions[1] >= object.spec.replicas
@@ -229,7 +232,9 @@ spec:
       messageExpression: >-
         'Kubernetes would restart these pods without a quorum check; put updateStrategy: {type: RollingUpdate, rollingUpdate: {partition: 1000}}'
         + ' into the chart or the manifest, and ' + variables.deploy
-    - expression: "variables.kind != 'deployment' || !variables.runsNeededPods || variables.strategies[1] == 'Recreate' || variables.strategies[1] == variables.strategies[0]"
+    - expression: >-
+        variables.kind != 'deployment' || !variables.runsNeededPods || variables.strategies[1] == 'Recreate'
+        || variables.strategies[1] == variables.strategies[0]
       reason: Forbidden
       message: "this strategy would start a new pod before the old pod has stopped; keep strategy: {type: Recreate} in the chart or the manifest"
     - expression: "variables.kind != 'deployment' || !variables.keepsPause || !variables.paused[0] || variables.paused[1] || variables.hasNoPod"
@@ -465,7 +470,8 @@ spec:
     - name: isRecreated
       expression: >-
         variables.kind != 'pvc' && !(has(request.options.preconditions) && has(request.options.propagationPolicy))
-        && (oldObject.metadata.?ownerReferences.orValue([]).exists(o, o.?controller.orValue(false) || request.userInfo.username.startsWith('system:serviceaccount:'))
+        && (oldObject.metadata.?ownerReferences.orValue([]).exists(o, o.?controller.orValue(false)
+        || request.userInfo.username.startsWith('system:serviceaccount:'))
         || oldObject.metadata.?annotations.orValue({}).exists(a, a in ['helm.sh/hook', 'argocd.argoproj.io/hook']))
     - name: kubectl
       expression: "'kubectl -n ' + request.namespace"
